@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a job's named arguments from its payload (see arguments.h).
+ * Extracts a job's arguments from its payload, so that jobs can be shown, filtered and limited by
+ * them. The arguments are the top-level scalars and lists of scalars, except for secrets and the
+ * keys in the push option `sensitive`:
  *
- * A worker does this for the summary of every completed job. The payload is therefore read in
- * place, without validating it again, and values are copied in their encoded form.
+ *     {"order": 42, "address": {...}}      order=42
+ *     ["a", 7]                             0=a and 1=7
+ *     {"$arguments": {"order": 42}, ...}   order=42
+ *
+ * Framework adapters use the last form. The rest of such a payload is called its envelope.
+ *
+ * A worker does this for every completed job. The payload is therefore read in place, without
+ * validating it again, and values are copied in their encoded form.
  */
 #include "payload/arguments.h"
 
@@ -46,7 +54,7 @@ typedef struct {
     jobq_slice name;
     value value;
     char digits[NUMBER_SIZE]; /* holds a name that is a number */
-} entries;
+} entry_iterator;
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
@@ -60,18 +68,18 @@ static bool is_word(jobq_slice text, const char *word)
     return equals(text, word, strlen(word));
 }
 
-static bool has_prefix(const jobq_token *t, const char *prefix)
+static bool has_prefix(const jobq_token *token, const char *prefix)
 {
-    return t->kind == JOBQ_STR && t->as.text.n >= strlen(prefix) &&
-           memcmp(t->as.text.p, prefix, strlen(prefix)) == 0;
+    return token->kind == JOBQ_STR && token->as.text.n >= strlen(prefix) &&
+           memcmp(token->as.text.p, prefix, strlen(prefix)) == 0;
 }
 
-static jobq_slice format_integer(const jobq_token *t, char digits[NUMBER_SIZE])
+static jobq_slice format_integer(const jobq_token *token, char digits[NUMBER_SIZE])
 {
-    if (t->kind == JOBQ_UINT)
-        snprintf(digits, NUMBER_SIZE, "%" PRIu64, t->as.unsigned_integer);
+    if (token->kind == JOBQ_UINT)
+        snprintf(digits, NUMBER_SIZE, "%" PRIu64, token->as.unsigned_integer);
     else
-        snprintf(digits, NUMBER_SIZE, "%" PRId64, t->as.integer);
+        snprintf(digits, NUMBER_SIZE, "%" PRId64, token->as.integer);
     return (jobq_slice){digits, strlen(digits)};
 }
 
@@ -107,6 +115,7 @@ bool jobq__is_python_tag(const jobq_token *key)
     return has_prefix(key, "$py:");
 }
 
+/* Replaces a map such as {"$py:uuid": "..."}, in which Python notes a type, with its value. */
 static void unwrap_tagged_value(value *v)
 {
     jobq_slice contents = contents_of(v);
@@ -117,16 +126,17 @@ static void unwrap_tagged_value(value *v)
 }
 
 /* See "Secrets" in doc/reference/payload.md. */
-static bool is_secret(const jobq_token *t)
+static bool is_secret(const jobq_token *token)
 {
     enum { SHORTEST_CIPHERTEXT = 53 };
 
-    return has_prefix(t, "jq1.") && t->as.text.n >= SHORTEST_CIPHERTEXT;
+    return has_prefix(token, "jq1.") && token->as.text.n >= SHORTEST_CIPHERTEXT;
 }
 
-static bool is_scalar_argument(const jobq_token *t)
+static bool is_scalar_argument(const jobq_token *token)
 {
-    return t->kind != JOBQ_LIST && t->kind != JOBQ_MAP && t->kind != JOBQ_BYTES && !is_secret(t);
+    return token->kind != JOBQ_LIST && token->kind != JOBQ_MAP && token->kind != JOBQ_BYTES &&
+           !is_secret(token);
 }
 
 static bool take_element(jobq_slice *elements, value *out)
@@ -153,64 +163,64 @@ static bool is_argument(const value *v)
 /* ---- entries --------------------------------------------------------------------------------- */
 
 /* Returns an empty slice if that fails. */
-static jobq_slice convert_json(entries *e, jobq_slice json)
+static jobq_slice convert_json(entry_iterator *entries, jobq_slice json)
 {
     jobq_slice msgpack = {0};
     int rc = JOBQ_ENOMEM;
 
-    e->converted = jobq_writer_new(SIZE_MAX);
-    if (e->converted)
-        rc = jobq_payload_from_json(e->converted, json.p, json.n);
+    entries->converted = jobq_writer_new(SIZE_MAX);
+    if (entries->converted)
+        rc = jobq_payload_from_json(entries->converted, json.p, json.n);
     if (rc == 0)
-        rc = jobq_writer_finish(e->converted, &msgpack.p, &msgpack.n);
-    e->is_out_of_memory = rc == JOBQ_ENOMEM;
+        rc = jobq_writer_finish(entries->converted, &msgpack.p, &msgpack.n);
+    entries->is_out_of_memory = rc == JOBQ_ENOMEM;
     return msgpack;
 }
 
 /* A scalar counts as a list of itself, and nil as an empty one. */
-static void enter(entries *e, jobq_slice encoded)
+static void begin_entries(entry_iterator *entries, jobq_slice encoded)
 {
     jobq_token root;
 
-    e->rest = encoded;
-    e->count = 0;
-    if (!jobq__msgpack_take(&e->rest, &root) || root.kind == JOBQ_NIL)
+    entries->rest = encoded;
+    entries->count = 0;
+    if (!jobq__msgpack_take(&entries->rest, &root) || root.kind == JOBQ_NIL)
         return;
-    e->has_keys = root.kind == JOBQ_MAP;
+    entries->has_keys = root.kind == JOBQ_MAP;
     if (root.kind == JOBQ_MAP || root.kind == JOBQ_LIST) {
-        e->count = root.as.count;
+        entries->count = root.as.count;
     } else {
-        e->rest = encoded;
-        e->count = 1;
+        entries->rest = encoded;
+        entries->count = 1;
     }
 }
 
 /* Returns the body as MessagePack, which is valid until close_entries. */
-static jobq_slice open_payload(entries *e, const jobq__header *header, jobq_slice body)
+static jobq_slice open_payload(entry_iterator *entries, const jobq__header *header, jobq_slice body)
 {
-    memset(e, 0, offsetof(entries, name));
-    e->sensitive = header->sensitive.p;
+    memset(entries, 0, offsetof(entry_iterator, name));
+    entries->sensitive = header->sensitive.p;
     if (body.n == 0) {
         body = header->arguments;
-        e->sensitive = NULL; /* the copy has no sensitive entries */
+        entries->sensitive = NULL; /* the copy has no sensitive entries */
     } else if (header->format == JOBQ_FORMAT_JSON) {
-        body = convert_json(e, body);
+        body = convert_json(entries, body);
     }
-    enter(e, body);
+    begin_entries(entries, body);
     return body;
 }
 
-static void close_entries(entries *e)
+static void close_entries(entry_iterator *entries)
 {
-    if (e->converted)
-        jobq_writer_free(e->converted);
+    if (entries->converted)
+        jobq_writer_free(entries->converted);
 }
 
-static bool is_sensitive(const entries *e, jobq_slice name)
+static bool is_sensitive(const entry_iterator *entries, jobq_slice name)
 {
     size_t n;
 
-    for (const char *key = e->sensitive; key && *key; key += n + (key[n] == ',')) {
+    for (const char *key = entries->sensitive; key && *key; key += n + (key[n] == ',')) {
         n = strcspn(key, ",");
         if (equals(name, key, n))
             return true;
@@ -219,47 +229,47 @@ static bool is_sensitive(const entries *e, jobq_slice name)
 }
 
 /* If the payload has an envelope, continues with the entries of "$arguments" and returns true. */
-static bool enter_adapter_arguments(entries *e)
+static bool enter_adapter_arguments(entry_iterator *entries)
 {
     const jobq_slice name = {ARGUMENTS_KEY, strlen(ARGUMENTS_KEY)};
-    jobq_slice rest = e->rest;
+    jobq_slice rest = entries->rest;
     jobq_token key;
 
-    if (!e->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
+    if (!entries->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
         !equals(name, key.as.text.p, key.as.text.n))
         return false;
-    enter(e, is_sensitive(e, name) ? (jobq_slice){0} : rest);
-    e->sensitive = NULL; /* it lists the payload's keys, not those of this entry */
+    begin_entries(entries, is_sensitive(entries, name) ? (jobq_slice){0} : rest);
+    entries->sensitive = NULL; /* it lists the payload's keys, not those of this entry */
     return true;
 }
 
-static inline bool next_entry(entries *e)
+static inline bool next_entry(entry_iterator *entries)
 {
     jobq_token key;
 
-    if (e->position == e->count)
+    if (entries->position == entries->count)
         return false;
-    if (!e->has_keys)
-        key = (jobq_token){.kind = JOBQ_UINT, .as.unsigned_integer = e->position};
-    else if (!jobq__msgpack_take(&e->rest, &key))
+    if (!entries->has_keys)
+        key = (jobq_token){.kind = JOBQ_UINT, .as.unsigned_integer = entries->position};
+    else if (!jobq__msgpack_take(&entries->rest, &key))
         return false;
     if (key.kind == JOBQ_STR)
-        e->name = (jobq_slice){key.as.text.p, key.as.text.n};
+        entries->name = (jobq_slice){key.as.text.p, key.as.text.n};
     else if (key.kind == JOBQ_INT || key.kind == JOBQ_UINT)
-        e->name = format_integer(&key, e->digits);
+        entries->name = format_integer(&key, entries->digits);
     else
         return false;
-    e->position++;
-    return take_value(&e->rest, &e->value);
+    entries->position++;
+    return take_value(&entries->rest, &entries->value);
 }
 
-static bool next_argument(entries *e)
+static bool next_argument(entry_iterator *entries)
 {
-    while (next_entry(e)) {
-        if (e->value.token.kind == JOBQ_MAP)
-            unwrap_tagged_value(&e->value);
-        if (e->name.n <= JOBQ__ARGUMENT_MAX_BYTES && !is_sensitive(e, e->name) &&
-            is_argument(&e->value))
+    while (next_entry(entries)) {
+        if (entries->value.token.kind == JOBQ_MAP)
+            unwrap_tagged_value(&entries->value);
+        if (entries->name.n <= JOBQ__ARGUMENT_MAX_BYTES && !is_sensitive(entries, entries->name) &&
+            is_argument(&entries->value))
             return true;
     }
     return false;
@@ -267,21 +277,21 @@ static bool next_argument(entries *e)
 
 bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
 {
-    entries e;
+    entry_iterator entries;
     bool has_envelope;
 
-    open_payload(&e, header, body);
-    has_envelope = enter_adapter_arguments(&e);
-    close_entries(&e);
+    open_payload(&entries, header, body);
+    has_envelope = enter_adapter_arguments(&entries);
+    close_entries(&entries);
     return has_envelope;
 }
 
 static bool contains_secret(jobq_slice encoded)
 {
-    jobq_token t;
+    jobq_token token;
 
-    while (jobq__msgpack_take(&encoded, &t))
-        if (is_secret(&t))
+    while (jobq__msgpack_take(&encoded, &token))
+        if (is_secret(&token))
             return true;
     return false;
 }
@@ -289,21 +299,22 @@ static bool contains_secret(jobq_slice encoded)
 int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
                         jobq__entries *out)
 {
-    entries e;
+    entry_iterator entries;
 
-    body = open_payload(&e, header, body);
+    body = open_payload(&entries, header, body);
     body = jobq__arena_slice(arena, body.p, body.n);
-    close_entries(&e);
-    if (!body.p || e.is_out_of_memory)
+    close_entries(&entries);
+    if (!body.p || entries.is_out_of_memory)
         return jobq__error_nomem();
-    enter(&e, body);
-    *out = (jobq__entries){.start = {body.p, body.n - e.rest.n}};
-    for (jobq_slice before = e.rest; next_entry(&e); before = e.rest) {
-        const jobq__entry entry = {.name = jobq__arena_copy(arena, e.name.p, e.name.n),
-                                   .key = {before.p, before.n - e.rest.n - e.value.encoded.n},
-                                   .value = e.value.encoded,
-                                   .is_hidden = is_sensitive(&e, e.name) ||
-                                                contains_secret(e.value.encoded)};
+    begin_entries(&entries, body);
+    *out = (jobq__entries){.start = {body.p, body.n - entries.rest.n}};
+    for (jobq_slice before = entries.rest; next_entry(&entries); before = entries.rest) {
+        const jobq__entry entry = {
+            .name = jobq__arena_copy(arena, entries.name.p, entries.name.n),
+            .key = {before.p, before.n - entries.rest.n - entries.value.encoded.n},
+            .value = entries.value.encoded,
+            .is_hidden =
+                is_sensitive(&entries, entries.name) || contains_secret(entries.value.encoded)};
 
         out->items = jobq__arena_grow(arena, out->items, out->count, sizeof(entry));
         if (!entry.name || !out->items)
@@ -342,25 +353,25 @@ static bool time_matches(const jobq_timestamp *time, jobq_slice text)
     return matches;
 }
 
-static bool scalar_matches(const jobq_token *t, jobq_slice text)
+static bool scalar_matches(const jobq_token *token, jobq_slice text)
 {
     char digits[NUMBER_SIZE];
     double number;
 
-    switch (t->kind) {
+    switch (token->kind) {
     case JOBQ_NIL:
         return is_word(text, "null");
     case JOBQ_BOOL:
-        return is_word(text, t->as.boolean ? "true" : "false");
+        return is_word(text, token->as.boolean ? "true" : "false");
     case JOBQ_INT:
     case JOBQ_UINT:
-        return equals(format_integer(t, digits), text.p, text.n);
+        return equals(format_integer(token, digits), text.p, text.n);
     case JOBQ_DOUBLE:
-        return jobq__str_double(text.p, text.n, &number) && number == t->as.number;
+        return jobq__str_double(text.p, text.n, &number) && number == token->as.number;
     case JOBQ_TIME:
-        return time_matches(&t->as.time, text);
+        return time_matches(&token->as.time, text);
     default:
-        return equals(text, t->as.text.p, t->as.text.n);
+        return equals(text, token->as.text.p, token->as.text.n);
     }
 }
 
@@ -381,47 +392,49 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 {
     const char *name = selector.p, *sign = memchr(name, '=', selector.n);
     const size_t name_n = sign ? (size_t)(sign - name) : 0;
-    entries e;
+    entry_iterator entries;
 
     *matches_out = false;
-    open_payload(&e, header, body);
-    enter_adapter_arguments(&e);
-    while (sign && next_argument(&e))
-        if (equals(e.name, name, name_n)) {
-            *matches_out = value_matches(&e.value, (jobq_slice){sign + 1, selector.n - name_n - 1});
+    open_payload(&entries, header, body);
+    enter_adapter_arguments(&entries);
+    while (sign && next_argument(&entries))
+        if (equals(entries.name, name, name_n)) {
+            *matches_out =
+                value_matches(&entries.value, (jobq_slice){sign + 1, selector.n - name_n - 1});
             break;
         }
-    close_entries(&e);
-    return e.is_out_of_memory ? JOBQ_ENOMEM : 0;
+    close_entries(&entries);
+    return entries.is_out_of_memory ? JOBQ_ENOMEM : 0;
 }
 
 bool jobq__arguments_may_lack(jobq_slice map, const char *selector)
 {
-    entries e = {0};
+    entry_iterator entries = {0};
 
-    enter(&e, map);
-    while (next_argument(&e))
-        if (equals(e.name, selector, strcspn(selector, "=")))
-            return e.value.token.kind == JOBQ_LIST && e.value.token.as.count > JOBQ__ARGUMENTS_MAX;
-    return e.count >= JOBQ__ARGUMENTS_MAX;
+    begin_entries(&entries, map);
+    while (next_argument(&entries))
+        if (equals(entries.name, selector, strcspn(selector, "=")))
+            return entries.value.token.kind == JOBQ_LIST &&
+                   entries.value.token.as.count > JOBQ__ARGUMENTS_MAX;
+    return entries.count >= JOBQ__ARGUMENTS_MAX;
 }
 
 int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context)
 {
     char digits[NUMBER_SIZE];
-    entries e = {0};
+    entry_iterator entries = {0};
     int rc = 0;
 
-    enter(&e, map);
-    while (rc == 0 && next_argument(&e)) {
-        const jobq_token *t = &e.value.token;
+    begin_entries(&entries, map);
+    while (rc == 0 && next_argument(&entries)) {
+        const jobq_token *token = &entries.value.token;
         jobq_slice text = {0};
 
-        if (t->kind == JOBQ_STR)
-            text = (jobq_slice){t->as.text.p, t->as.text.n};
-        else if (t->kind == JOBQ_INT || t->kind == JOBQ_UINT)
-            text = format_integer(t, digits);
-        rc = visit(context, e.name, text);
+        if (token->kind == JOBQ_STR)
+            text = (jobq_slice){token->as.text.p, token->as.text.n};
+        else if (token->kind == JOBQ_INT || token->kind == JOBQ_UINT)
+            text = format_integer(token, digits);
+        rc = visit(context, entries.name, text);
     }
     return rc;
 }
@@ -444,7 +457,8 @@ static inline void add_string(jobq__buf *out, const char *p, size_t n, const cha
     out->n += 2 + length;
 }
 
-/* A cut string must stay too long to match, even if the cut has to spare a whole character. */
+/* Truncates a long string. The result stays longer than any value that a filter accepts, so that it
+ * cannot match by accident. */
 static void add_cut_string(jobq__buf *out, const char *p, size_t n)
 {
     if (n > JOBQ__ARGUMENT_MAX_BYTES)
@@ -498,9 +512,9 @@ static size_t short_scalar_size(const uint8_t *p)
 {
     static const uint8_t sizes_from_0xc0[32] = {1, 0, 1, 1, [0x0a] = 5, 9, 2, 3, 5, 9, 2, 3, 5, 9};
 
-    if (*p <= 0x7f || *p >= 0xe0)
+    if (*p <= 0x7f || *p >= 0xe0) /* fixint */
         return 1;
-    if (*p >= 0xc0)
+    if (*p >= 0xc0) /* nil, booleans, and from 0xca on floats and integers */
         return sizes_from_0xc0[*p - 0xc0];
     return *p >= MSGPACK_FIXSTR ? 1 + (size_t)(*p - MSGPACK_FIXSTR) : 0;
 }
@@ -512,6 +526,7 @@ static bool is_map_of_arguments(jobq_slice body)
     const uint8_t *p = body.p;
     size_t at = 1, size = 1;
 
+    /* p[0] is the type of the map, p[1] that of its first key, and p[2] begins that key. */
     if (body.n < 3 || (p[0] & 0xf0) != MSGPACK_FIXMAP || p[2] == ARGUMENTS_KEY[0])
         return false;
     for (; at < body.n && size > 0; at += size) {
@@ -529,20 +544,20 @@ static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *ou
     const size_t count_offset = out->n + sizeof(start) - 1;
     size_t count = 0;
     bool has_more;
-    entries e;
+    entry_iterator entries;
 
     jobq__buf_add(out, start, sizeof(start));
-    open_payload(&e, header, body);
-    enter_adapter_arguments(&e);
-    for (; (has_more = next_argument(&e)) && count < JOBQ__ARGUMENTS_MAX; count++) {
-        add_string(out, e.name.p, e.name.n, "");
-        if (e.value.token.kind == JOBQ_LIST)
-            add_list(out, &e.value);
+    open_payload(&entries, header, body);
+    enter_adapter_arguments(&entries);
+    for (; (has_more = next_argument(&entries)) && count < JOBQ__ARGUMENTS_MAX; count++) {
+        add_string(out, entries.name.p, entries.name.n, "");
+        if (entries.value.token.kind == JOBQ_LIST)
+            add_list(out, &entries.value);
         else
-            add_scalar(out, &e.value);
+            add_scalar(out, &entries.value);
     }
-    close_entries(&e);
-    out->failed |= e.is_out_of_memory;
+    close_entries(&entries);
+    out->failed |= entries.is_out_of_memory;
     if (!out->failed)
         out->p[count_offset] = (char)count;
     return !has_more;
@@ -558,22 +573,22 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__b
 
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
-    entries e;
-    const jobq_slice msgpack = open_payload(&e, header, body);
-    jobq_slice entry = e.rest; /* begins with the key of the current entry */
+    entry_iterator entries;
+    const jobq_slice msgpack = open_payload(&entries, header, body);
+    jobq_slice entry = entries.rest; /* begins with the key of the current entry */
 
-    jobq__buf_add(out, msgpack.p, msgpack.n - e.rest.n);
-    for (; next_entry(&e); entry = e.rest) {
-        const size_t key_n = entry.n - e.rest.n - e.value.encoded.n;
+    jobq__buf_add(out, msgpack.p, msgpack.n - entries.rest.n);
+    for (; next_entry(&entries); entry = entries.rest) {
+        const size_t key_n = entry.n - entries.rest.n - entries.value.encoded.n;
 
         jobq__buf_add(out, entry.p, key_n);
-        if (is_sensitive(&e, e.name))
+        if (is_sensitive(&entries, entries.name))
             add_string(out, "", 0, "(hidden)");
         else
-            jobq__buf_add(out, e.value.encoded.p, e.value.encoded.n);
+            jobq__buf_add(out, entries.value.encoded.p, entries.value.encoded.n);
     }
-    close_entries(&e);
-    out->failed |= e.is_out_of_memory;
+    close_entries(&entries);
+    out->failed |= entries.is_out_of_memory;
 }
 
 static bool visit_strings(const value *v, int depth, jobq__string_visitor visit, void *context)
@@ -595,12 +610,13 @@ static bool visit_strings(const value *v, int depth, jobq__string_visitor visit,
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context)
 {
-    entries e;
+    entry_iterator entries;
 
-    open_payload(&e, header, body);
-    if (!enter_adapter_arguments(&e))
-        while (next_entry(&e))
-            if (is_sensitive(&e, e.name) && !visit_strings(&e.value, 0, visit, context))
+    open_payload(&entries, header, body);
+    if (!enter_adapter_arguments(&entries))
+        while (next_entry(&entries))
+            if (is_sensitive(&entries, entries.name) &&
+                !visit_strings(&entries.value, 0, visit, context))
                 break;
-    close_entries(&e);
+    close_entries(&entries);
 }

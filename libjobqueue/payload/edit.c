@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes the arguments in a payload (see edit.h).
+ * Changes the arguments in a payload, for an operator who retries a job with corrected values. The
+ * payload is split into its top-level entries, some get a new value, and they are joined again. The
+ * others keep their encoded bytes, and therefore their exact type.
+ *
+ * The payload of a framework adapter (an envelope) has a copy of the arguments in its first entry,
+ * "$arguments", next to the framework's own serialized job. Only the adapter can change that, so
+ * the new values are also recorded in the entry "$edits", for it to apply.
  */
 #include "payload/edit.h"
 
@@ -38,7 +44,8 @@ static bool is_changed(const jobq__entry *entry)
                                   memcmp(entry->new_value.p, entry->value.p, entry->value.n) != 0);
 }
 
-/* Editing a value that an adapter has cut would lose the rest of it. */
+/* Whether the argument is offered for editing as JSON. An adapter truncates long values in its copy
+ * of the arguments, and editing one of those would lose the rest of it. */
 static bool is_shown(const jobq__editor *editor, const jobq__entry *entry)
 {
     jobq_slice rest = entry->value;
@@ -143,7 +150,7 @@ static int finish_map(const jobq__editor *editor, map_builder *map, jobq_slice *
     return move_to_arena(editor, &whole, out);
 }
 
-static int join(const jobq__editor *editor, const jobq__entries *entries, jobq_slice *out)
+static int join_entries(const jobq__editor *editor, const jobq__entries *entries, jobq_slice *out)
 {
     jobq__buf whole = {0};
 
@@ -198,18 +205,19 @@ int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *
 {
     int rc = list_names(editor, is_changed, names_out);
 
-    rc = rc < 0 ? rc : join(editor, &editor->arguments, body_out);
+    if (rc >= 0)
+        rc = join_entries(editor, &editor->arguments, body_out);
     if (rc < 0 || editor->envelope.count == 0)
         return rc;
     editor->envelope.items->new_value = *body_out;
     rc = update_edits(editor);
-    return rc < 0 ? rc : join(editor, &editor->envelope, body_out);
+    return rc < 0 ? rc : join_entries(editor, &editor->envelope, body_out);
 }
 
 /* ---- new values ------------------------------------------------------------------------------ */
 
 /* Writes `text` as a value of this kind. Returns false if it is none. */
-static bool write_as(jobq_writer *w, jobq_kind kind, const char *text)
+static bool write_as(jobq_writer *writer, jobq_kind kind, const char *text)
 {
     const size_t n = strlen(text);
     const bool is_json = jobq_payload_check(JOBQ_FORMAT_JSON, text, n) == 0;
@@ -218,29 +226,29 @@ static bool write_as(jobq_writer *w, jobq_kind kind, const char *text)
     bool fits = true;
 
     if (kind == JOBQ_STR || (kind == JOBQ_NIL && !is_json))
-        return jobq_writer_str(w, text, n) == 0;
+        return jobq_writer_str(writer, text, n) == 0;
     switch (kind) {
     case JOBQ_BYTES:
-        return jobq_writer_bytes(w, text, n) == 0;
+        return jobq_writer_bytes(writer, text, n) == 0;
     case JOBQ_TIME:
-        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(w, &time) == 0;
+        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(writer, &time) == 0;
     case JOBQ_DOUBLE:
-        return jobq__str_double(text, n, &number) && jobq_writer_double(w, number) == 0;
+        return jobq__str_double(text, n, &number) && jobq_writer_double(writer, number) == 0;
     case JOBQ_BOOL:
-        fits = strcspn(text, "tf") == 0;
+        fits = text[0] == 't' || text[0] == 'f';
         break;
     case JOBQ_LIST:
     case JOBQ_MAP: /* PHP's empty array is both */
-        fits = strcspn(text, "[{") == 0;
+        fits = text[0] == '[' || text[0] == '{';
         break;
     default:
         fits = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
     }
-    return fits && jobq_payload_from_json(w, text, n) == 0;
+    return fits && jobq_payload_from_json(writer, text, n) == 0;
 }
 
 /* Writes `text` with the type of the entry's value, and inside its Python tag if it has one. */
-static int write_like(jobq_writer *w, const jobq__entry *entry, const char *text)
+static int write_like(jobq_writer *writer, const jobq__entry *entry, const char *text)
 {
     static const char *const kinds[] = {
         [JOBQ_NIL] = "UTF-8",         [JOBQ_BOOL] = "true or false",
@@ -254,11 +262,11 @@ static int write_like(jobq_writer *w, const jobq__entry *entry, const char *text
     jobq__msgpack_take(&rest, &old);
     if (old.kind == JOBQ_MAP && old.as.count == 1 && jobq__msgpack_take(&rest, &tag) &&
         jobq__is_python_tag(&tag)) {
-        jobq_writer_map(w, 1);
-        jobq_writer_str(w, tag.as.text.p, tag.as.text.n);
+        jobq_writer_map(writer, 1);
+        jobq_writer_str(writer, tag.as.text.p, tag.as.text.n);
         jobq__msgpack_take(&rest, &old);
     }
-    if (write_as(w, old.kind, text))
+    if (write_as(writer, old.kind, text))
         return 0;
     return jobq__error_set(JOBQ_EINVAL,
                            "\"%s\" must be %s, got \"%.128s\"; use %s:=JSON to change its type",
@@ -278,20 +286,24 @@ static int check_json(const char *name, const char *json, size_t n)
 
 static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text, bool is_json)
 {
-    jobq_writer *w = jobq_writer_new(SIZE_MAX);
+    jobq_writer *writer = jobq_writer_new(SIZE_MAX);
     jobq_slice value;
     int rc;
 
-    if (!w)
+    if (!writer)
         return jobq__error_nomem();
     if (!is_json)
-        rc = write_like(w, entry, text);
+        rc = write_like(writer, entry, text);
     else if ((rc = check_json(entry->name, text, strlen(text))) == 0)
-        rc = jobq_payload_from_json(w, text, strlen(text));
-    rc = rc < 0 ? rc : jobq_writer_finish(w, &value.p, &value.n);
-    if (rc == 0 && !(entry->new_value = jobq__arena_slice(editor->arena, value.p, value.n)).p)
-        rc = jobq__error_nomem();
-    jobq_writer_free(w);
+        rc = jobq_payload_from_json(writer, text, strlen(text));
+    if (rc >= 0)
+        rc = jobq_writer_finish(writer, &value.p, &value.n);
+    if (rc == 0) {
+        entry->new_value = jobq__arena_slice(editor->arena, value.p, value.n);
+        if (!entry->new_value.p)
+            rc = jobq__error_nomem();
+    }
+    jobq_writer_free(writer);
     return rc;
 }
 
@@ -316,7 +328,10 @@ int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
     jobq__entries given;
     int rc = check_json("arguments", json.p, json.n);
 
-    if (rc < 0 || (rc = jobq__payload_split(&json_header, json, editor->arena, &given)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = jobq__payload_split(&json_header, json, editor->arena, &given);
+    if (rc < 0)
         return rc;
     for (size_t i = 0; i < given.count; i++) {
         jobq__entry *entry = find_argument(editor, given.items[i].name);

@@ -13,6 +13,10 @@
  *   s  true to release the unique key when the job first starts
  *   a  the number of tries that are added to the job's limit
  *   p  a copy of the arguments of a large body, as the bytes of a MessagePack map
+ *
+ * header.h lists the plain integer and string options in the X macros JOBQ__HEADER_INTEGERS and
+ * JOBQ__HEADER_STRINGS. Each #define below is the code for one such option, and the list repeats it
+ * for all of them.
  */
 #include "payload/header.h"
 
@@ -51,6 +55,7 @@ static int append(void *data, const char *p, size_t n)
     return 0;
 }
 
+/* Returns a mask in which bit f is set if the field f must be written. */
 static unsigned present_fields(const jobq__header *h)
 {
     const bool backoff = h->has_backoff && (h->backoff_exponential || h->backoff_count > 0);
@@ -109,7 +114,7 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-/* The keys, indexed by `field`. */
+/* The key of each `field`, in the order of that enumeration: b is F_BACKOFF, and so on. */
 #define KEY(key, ...) key
 static const char letters[F_COUNT + 1] =
     JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfap" JOBQ__HEADER_STRINGS(KEY);

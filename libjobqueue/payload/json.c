@@ -31,34 +31,34 @@ static bool needs_pairs(const jobq_token *map, const jobq_token *key)
             jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
 }
 
-static void classify_value(json_printer *j, const jobq_token *t)
+static void classify_value(json_printer *printer, const jobq_token *token)
 {
-    const size_t map = j->map_styles.n;
+    const size_t map = printer->map_styles.n;
     jobq_token child;
 
-    if (t->kind == JOBQ_MAP)
-        jobq__buf_addc(&j->map_styles, PLAIN);
-    for (size_t i = 0; i < jobq__token_children(t) && jobq__reader_step(&j->reader, &child) > 0;
-         i++) {
-        if (child.key && !j->map_styles.failed && needs_pairs(t, &child))
-            j->map_styles.p[map] = AS_PAIRS;
-        classify_value(j, &child);
+    if (token->kind == JOBQ_MAP)
+        jobq__buf_addc(&printer->map_styles, PLAIN);
+    for (size_t i = 0;
+         i < jobq__token_children(token) && jobq__reader_step(&printer->reader, &child) > 0; i++) {
+        if (child.key && !printer->map_styles.failed && needs_pairs(token, &child))
+            printer->map_styles.p[map] = AS_PAIRS;
+        classify_value(printer, &child);
     }
 }
 
 /* ---- second pass: print ---------------------------------------------------------------------- */
 
-static void add_time(jobq__buf *out, const jobq_token *t)
+static void add_time(jobq__buf *out, const jobq_token *token)
 {
     jobq__buf_adds(out, "{\"$time\":\"");
-    jobq__rfc3339_add(out, &t->as.time);
+    jobq__rfc3339_add(out, &token->as.time);
     jobq__buf_adds(out, "\"}");
 }
 
-static void add_bytes(jobq__buf *out, const jobq_token *t)
+static void add_bytes(jobq__buf *out, const jobq_token *token)
 {
     jobq__buf_adds(out, "{\"$bytes\":\"");
-    jobq__base64_add(out, t->as.text.p, t->as.text.n);
+    jobq__base64_add(out, token->as.text.p, token->as.text.n);
     jobq__buf_adds(out, "\"}");
 }
 
@@ -73,95 +73,98 @@ static void add_number(jobq__buf *out, double value)
         jobq__json_add_double(out, value);
 }
 
-static void add_value(json_printer *j, const jobq_token *t);
+static void add_value(json_printer *printer, const jobq_token *token);
 
-static void add_container(json_printer *j, const jobq_token *t)
+static void add_container(json_printer *printer, const jobq_token *token)
 {
     static const struct {
         const char *open, *before_key, *before_value, *close;
     } styles[] = {[PLAIN] = {"{", ",", ":", "}"},
                   [AS_PAIRS] = {"{\"$map\":[[", "],[", ",", "]]}"},
                   [LIST] = {"[", "", ",", "]"}};
-    const int style = t->kind == JOBQ_LIST ? LIST : (unsigned char)j->map_styles.p[j->next_map++];
+    const int style =
+        token->kind == JOBQ_LIST ? LIST : (unsigned char)printer->map_styles.p[printer->next_map++];
     jobq_token child;
 
-    jobq__buf_adds(&j->out, styles[style].open);
-    for (size_t i = 0; i < jobq__token_children(t) && jobq__reader_step(&j->reader, &child) > 0;
-         i++) {
+    jobq__buf_adds(&printer->out, styles[style].open);
+    for (size_t i = 0;
+         i < jobq__token_children(token) && jobq__reader_step(&printer->reader, &child) > 0; i++) {
         if (i > 0)
-            jobq__buf_adds(&j->out,
+            jobq__buf_adds(&printer->out,
                            child.key ? styles[style].before_key : styles[style].before_value);
-        add_value(j, &child);
+        add_value(printer, &child);
     }
-    jobq__buf_adds(&j->out, styles[style].close);
+    jobq__buf_adds(&printer->out, styles[style].close);
 }
 
-static void add_value(json_printer *j, const jobq_token *t)
+static void add_value(json_printer *printer, const jobq_token *token)
 {
-    jobq__buf *out = &j->out;
+    jobq__buf *out = &printer->out;
 
-    switch (t->kind) {
+    switch (token->kind) {
     case JOBQ_NIL:
         jobq__buf_adds(out, "null");
         break;
     case JOBQ_BOOL:
-        jobq__buf_adds(out, t->as.boolean ? "true" : "false");
+        jobq__buf_adds(out, token->as.boolean ? "true" : "false");
         break;
     case JOBQ_INT:
-        jobq__buf_addf(out, "%lld", (long long)t->as.integer);
+        jobq__buf_addf(out, "%lld", (long long)token->as.integer);
         break;
     case JOBQ_UINT:
-        jobq__buf_addf(out, "%llu", (unsigned long long)t->as.unsigned_integer);
+        jobq__buf_addf(out, "%llu", (unsigned long long)token->as.unsigned_integer);
         break;
     case JOBQ_DOUBLE:
-        add_number(out, t->as.number);
+        add_number(out, token->as.number);
         break;
     case JOBQ_STR:
-        jobq__json_add_string(out, t->as.text.p, t->as.text.n, SIZE_MAX);
+        jobq__json_add_string(out, token->as.text.p, token->as.text.n, SIZE_MAX);
         break;
     case JOBQ_BYTES:
-        add_bytes(out, t);
+        add_bytes(out, token);
         break;
     case JOBQ_TIME:
-        add_time(out, t);
+        add_time(out, token);
         break;
     case JOBQ_LIST:
     case JOBQ_MAP:
-        add_container(j, t);
+        add_container(printer, token);
         break;
     }
 }
 
-static int run_pass(json_printer *j, int format, const void *p, size_t n,
-                    void (*visit)(json_printer *j, const jobq_token *t))
+static int run_pass(json_printer *printer, int format, const void *p, size_t n,
+                    void (*visit)(json_printer *printer, const jobq_token *token))
 {
-    jobq_token t;
+    jobq_token token;
     int rc;
 
-    jobq_reader_open(&j->reader, format, p, n);
-    while ((rc = jobq__reader_step(&j->reader, &t)) > 0)
-        visit(j, &t);
-    jobq__buf_text(&j->out);
-    return rc == 0 && (j->out.failed || j->map_styles.failed) ? jobq__error_nomem() : rc;
+    jobq_reader_open(&printer->reader, format, p, n);
+    while ((rc = jobq__reader_step(&printer->reader, &token)) > 0)
+        visit(printer, &token);
+    jobq__buf_text(&printer->out);
+    return rc == 0 && (printer->out.failed || printer->map_styles.failed) ? jobq__error_nomem()
+                                                                          : rc;
 }
 
 int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, size_t *n_out)
 {
-    json_printer j = {.next_map = 0};
+    json_printer printer = {.next_map = 0};
     int rc;
 
     jobq__error_clear();
-    jobq__reader_init(&j.reader);
-    rc = run_pass(&j, format, p, n, classify_value);
-    rc = rc < 0 ? rc : run_pass(&j, format, p, n, add_value);
-    jobq__reader_fini(&j.reader);
-    jobq__buf_free(&j.map_styles);
+    jobq__reader_init(&printer.reader);
+    rc = run_pass(&printer, format, p, n, classify_value);
+    if (rc >= 0)
+        rc = run_pass(&printer, format, p, n, add_value);
+    jobq__reader_fini(&printer.reader);
+    jobq__buf_free(&printer.map_styles);
     if (rc < 0) {
-        jobq__buf_free(&j.out);
+        jobq__buf_free(&printer.out);
         return rc;
     }
-    *text_out = j.out.p;
-    *n_out = j.out.n;
+    *text_out = printer.out.p;
+    *n_out = printer.out.n;
     return 0;
 }
 
@@ -172,47 +175,47 @@ void jobq_text_free(char *text)
 
 /* ---- from JSON ------------------------------------------------------------------------------- */
 
-static int write_token(jobq_writer *w, const jobq_token *t)
+static int write_token(jobq_writer *w, const jobq_token *token)
 {
-    switch (t->kind) {
+    switch (token->kind) {
     case JOBQ_NIL:
         return jobq_writer_nil(w);
     case JOBQ_BOOL:
-        return jobq_writer_bool(w, t->as.boolean);
+        return jobq_writer_bool(w, token->as.boolean);
     case JOBQ_INT:
-        return jobq_writer_int(w, t->as.integer);
+        return jobq_writer_int(w, token->as.integer);
     case JOBQ_UINT:
-        return jobq_writer_uint(w, t->as.unsigned_integer);
+        return jobq_writer_uint(w, token->as.unsigned_integer);
     case JOBQ_DOUBLE:
-        return jobq_writer_double(w, t->as.number);
+        return jobq_writer_double(w, token->as.number);
     case JOBQ_STR:
-        return jobq_writer_str(w, t->as.text.p, t->as.text.n);
+        return jobq_writer_str(w, token->as.text.p, token->as.text.n);
     case JOBQ_BYTES:
-        return jobq_writer_bytes(w, t->as.text.p, t->as.text.n);
+        return jobq_writer_bytes(w, token->as.text.p, token->as.text.n);
     case JOBQ_LIST:
-        return jobq_writer_list(w, t->as.count);
+        return jobq_writer_list(w, token->as.count);
     case JOBQ_MAP:
-        return jobq_writer_map(w, t->as.count);
+        return jobq_writer_map(w, token->as.count);
     default:
-        return jobq_writer_time(w, &t->as.time);
+        return jobq_writer_time(w, &token->as.time);
     }
 }
 
 int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
 {
-    jobq_token t;
+    jobq_token token;
     int rc = w ? write_token(w, first) : 0;
 
     for (size_t left = jobq__token_children(first); left > 0 && rc == 0; left--)
-        if ((rc = jobq__reader_step(r, &t)) > 0)
-            rc = jobq__reader_copy(r, &t, w);
+        if ((rc = jobq__reader_step(r, &token)) > 0)
+            rc = jobq__reader_copy(r, &token, w);
     return rc;
 }
 
 int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
 {
     jobq_reader r;
-    jobq_token t;
+    jobq_token token;
     /* Validate first, because invalid input must not modify the writer. */
     int rc = jobq_payload_check(JOBQ_FORMAT_JSON, text, n);
 
@@ -220,8 +223,9 @@ int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
         return rc;
     jobq__reader_init(&r);
     jobq_reader_open(&r, JOBQ_FORMAT_JSON, text, n);
-    if ((rc = jobq__reader_step(&r, &t)) > 0)
-        rc = jobq__reader_copy(&r, &t, w);
+    rc = jobq__reader_step(&r, &token);
+    if (rc > 0)
+        rc = jobq__reader_copy(&r, &token, w);
     jobq__reader_fini(&r);
     return rc;
 }

@@ -14,49 +14,50 @@
 
 enum { YEAR_DIGITS = 12, MAX_ZONE_BYTES = 64 };
 
-static int64_t scan_year(jobq__scanner *s)
+static int64_t scan_year(jobq__scanner *in)
 {
-    const char sign = jobq__scan_accept(s, "+-");
+    const char sign = jobq__scan_accept(in, "+-");
 
-    return jobq__scan_number(s, 4, sign ? YEAR_DIGITS : 4) * (sign == '-' ? -1 : 1);
+    return jobq__scan_number(in, 4, sign ? YEAR_DIGITS : 4) * (sign == '-' ? -1 : 1);
 }
 
-static uint32_t scan_fraction(jobq__scanner *s)
+static uint32_t scan_fraction(jobq__scanner *in)
 {
     const char *from;
     int64_t value;
 
-    if (!jobq__scan_accept(s, "."))
+    if (!jobq__scan_accept(in, "."))
         return 0;
-    from = s->p;
-    value = jobq__scan_number(s, 1, 9);
-    for (int64_t i = s->p - from; i < 9; i++)
+    from = in->p;
+    value = jobq__scan_number(in, 1, 9);
+    for (int64_t i = in->p - from; i < 9; i++)
         value *= 10;
-    return s->failed ? 0 : (uint32_t)value;
+    return in->failed ? 0 : (uint32_t)value;
 }
 
-static int32_t scan_offset(jobq__scanner *s)
+static int32_t scan_offset(jobq__scanner *in)
 {
-    char sign = jobq__scan_expect(s, "Zz+-");
+    char sign = jobq__scan_expect(in, "Zz+-");
     int64_t hours, minutes, seconds;
 
-    if (s->failed || sign == 'Z' || sign == 'z')
+    if (in->failed || sign == 'Z' || sign == 'z')
         return 0;
-    hours = jobq__scan_number(s, 2, 2);
-    jobq__scan_expect(s, ":");
-    minutes = jobq__scan_number(s, 2, 2);
-    seconds = jobq__scan_accept(s, ":") ? jobq__scan_number(s, 2, 2) : 0;
-    s->failed |= hours > 23 || minutes > 59 || seconds > 59;
+    hours = jobq__scan_number(in, 2, 2);
+    jobq__scan_expect(in, ":");
+    minutes = jobq__scan_number(in, 2, 2);
+    seconds = jobq__scan_accept(in, ":") ? jobq__scan_number(in, 2, 2) : 0;
+    in->failed |= hours > 23 || minutes > 59 || seconds > 59;
     return (int32_t)(hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
 }
 
-static void scan_zone(jobq__scanner *s, jobq_timestamp *time)
+static void scan_zone(jobq__scanner *in, jobq_timestamp *time)
 {
-    if (!jobq__scan_accept(s, "["))
+    if (!jobq__scan_accept(in, "["))
         return;
-    for (time->zone = s->p; !s->failed && !jobq__scan_accept(s, "]"); time->zone_n++)
-        jobq__scan_expect(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-=");
-    s->failed |= time->zone_n == 0 || time->zone_n > MAX_ZONE_BYTES;
+    for (time->zone = in->p; !in->failed && !jobq__scan_accept(in, "]"); time->zone_n++)
+        jobq__scan_expect(in,
+                          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-=");
+    in->failed |= time->zone_n == 0 || time->zone_n > MAX_ZONE_BYTES;
 }
 
 /* Computes days * JOBQ__DAY_SECONDS + rest without intermediate overflow. False if out of range. */
@@ -72,29 +73,32 @@ static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 
 bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
 {
-    jobq__scanner s = {p, p + n, false};
-    int64_t year = scan_year(&s), month, day, clock[3];
+    jobq__scanner in = {p, p + n, false};
+    int64_t year = scan_year(&in), month, day, hour, minute, second;
     jobq_timestamp time = {0};
 
-    jobq__scan_expect(&s, "-");
-    month = jobq__scan_number(&s, 2, 2);
-    jobq__scan_expect(&s, "-");
-    day = jobq__scan_number(&s, 2, 2);
-    jobq__scan_expect(&s, "Tt ");
-    for (int i = 0; i < 3; i++) {
-        if (i)
-            jobq__scan_expect(&s, ":");
-        clock[i] = jobq__scan_number(&s, 2, 2);
-    }
-    time.nanoseconds = scan_fraction(&s);
-    time.offset = scan_offset(&s);
-    scan_zone(&s, &time);
-    if (s.failed || s.p != s.end || month < 1 || month > 12 || day < 1 ||
-        day > jobq__month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 ||
-        clock[2] > 59)
+    jobq__scan_expect(&in, "-");
+    month = jobq__scan_number(&in, 2, 2);
+    jobq__scan_expect(&in, "-");
+    day = jobq__scan_number(&in, 2, 2);
+    jobq__scan_expect(&in, "Tt ");
+    hour = jobq__scan_number(&in, 2, 2);
+    jobq__scan_expect(&in, ":");
+    minute = jobq__scan_number(&in, 2, 2);
+    jobq__scan_expect(&in, ":");
+    second = jobq__scan_number(&in, 2, 2);
+    time.nanoseconds = scan_fraction(&in);
+    time.offset = scan_offset(&in);
+    scan_zone(&in, &time);
+
+    if (in.failed || in.p != in.end)
+        return false;
+    if (month < 1 || month > 12 || day < 1 || day > jobq__month_length(year, (int)month))
+        return false;
+    if (hour > 23 || minute > 59 || second > 59)
         return false;
     if (!join_seconds(jobq__date_to_days(year, (int)month, (int)day),
-                      clock[0] * 3600 + clock[1] * 60 + clock[2] - time.offset, &time.seconds))
+                      hour * 3600 + minute * 60 + second - time.offset, &time.seconds))
         return false;
     *out = time;
     return true;
@@ -165,14 +169,14 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
 
 void jobq__base64_add(jobq__buf *out, const void *p, size_t n)
 {
-    const unsigned char *s = p;
+    const unsigned char *in = p;
 
     if (!jobq__buf_reserve(out, (n / 3 + 1) * 4))
         return;
     for (size_t i = 0; i < n; i += 3) {
         size_t have = n - i < 3 ? n - i : 3;
-        uint32_t bits = (uint32_t)s[i] << 16 | (have > 1 ? (uint32_t)s[i + 1] << 8 : 0) |
-                        (have > 2 ? s[i + 2] : 0);
+        uint32_t bits = (uint32_t)in[i] << 16 | (have > 1 ? (uint32_t)in[i + 1] << 8 : 0) |
+                        (have > 2 ? in[i + 2] : 0);
 
         for (size_t k = 0; k < 4; k++)
             out->p[out->n++] = k <= have ? alphabet[bits >> (18 - 6 * k) & 63] : '=';

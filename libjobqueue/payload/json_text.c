@@ -91,6 +91,7 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
     return true;
 }
 
+/* Adds digits until the text reads back as the same value. */
 void jobq__json_add_double(jobq__buf *out, double value)
 {
     int digits = fabs(value) < DBL_MIN ? 1 : DBL_DIG; /* subnormals have fewer significant digits */
@@ -179,6 +180,8 @@ size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)
         jobq__buf_addc(out, decoded[found - letters]);
         return 2;
     }
+    /* A \uXXXX escape has 6 bytes. A character above U+FFFF takes two: a high surrogate (D800 to
+     * DBFF) and then a low one (DC00 to DFFF). */
     high = hex4(p + 1, n - 1);
     if (high < 0 || (high >= 0xdc00 && high <= 0xdfff))
         return 0;

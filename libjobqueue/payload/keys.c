@@ -3,6 +3,10 @@
  * Detects duplicate keys in the maps of a payload: linear search for small maps, and an
  * open-addressing hash table with SipHash-2-4 for large ones. Memory grows with the keys actually
  * read, not with a declared count.
+ *
+ * Maps nest, so the keys and hash tables of all open maps are kept on two stacks, with the
+ * innermost map's on top. A string key is not copied, but stored as an offset into one of the
+ * reader's buffers (its `base`). As in PHP arrays, 1 and "1" are the same key.
  */
 #include "payload/keys.h"
 

@@ -17,41 +17,41 @@ enum { KEEP_BYTES = 64 * 1024 };
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void jobq__reader_init(jobq_reader *r)
+void jobq__reader_init(jobq_reader *reader)
 {
-    memset(r, 0, offsetof(jobq_reader, keys));
-    jobq__keys_init(&r->keys);
+    memset(reader, 0, offsetof(jobq_reader, keys));
+    jobq__keys_init(&reader->keys);
 }
 
-void jobq__reader_fini(jobq_reader *r)
+void jobq__reader_fini(jobq_reader *reader)
 {
-    jobq__buf_free(&r->scratch);
-    jobq__buf_free(&r->decoded_keys);
-    jobq__buf_free(&r->counts);
-    jobq__keys_free(&r->keys);
+    jobq__buf_free(&reader->scratch);
+    jobq__buf_free(&reader->decoded_keys);
+    jobq__buf_free(&reader->counts);
+    jobq__keys_free(&reader->keys);
 }
 
 jobq_reader *jobq_reader_new(void)
 {
-    jobq_reader *r;
+    jobq_reader *reader;
 
     jobq__error_clear();
-    r = jobq__alloc(sizeof(*r));
-    if (!r) {
+    reader = jobq__alloc(sizeof(*reader));
+    if (!reader) {
         jobq__error_nomem();
         return NULL;
     }
-    jobq__reader_init(r);
-    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, NULL, 0);
-    return r;
+    jobq__reader_init(reader);
+    jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, NULL, 0);
+    return reader;
 }
 
-void jobq_reader_free(jobq_reader *r)
+void jobq_reader_free(jobq_reader *reader)
 {
-    if (!r)
+    if (!reader)
         return;
-    jobq__reader_fini(r);
-    jobq__free(r);
+    jobq__reader_fini(reader);
+    jobq__free(reader);
 }
 
 static void reset_buffer(jobq__buf *b)
@@ -61,121 +61,123 @@ static void reset_buffer(jobq__buf *b)
     jobq__buf_reset(b);
 }
 
-void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n)
+void jobq_reader_open(jobq_reader *reader, int format, const void *p, size_t n)
 {
-    reset_buffer(&r->scratch);
-    reset_buffer(&r->decoded_keys);
-    reset_buffer(&r->counts);
-    jobq__keys_reset(&r->keys);
-    r->p = p ? p : "";
-    r->n = n;
-    r->at = r->bracket = r->error_offset = 0;
-    r->format = format;
-    r->depth = r->code = 0;
-    r->begun = false;
-    r->problem = JOBQ_PROBLEM_NONE;
-    r->message = NULL;
-    r->pending = 1;
+    reset_buffer(&reader->scratch);
+    reset_buffer(&reader->decoded_keys);
+    reset_buffer(&reader->counts);
+    jobq__keys_reset(&reader->keys);
+    reader->p = p ? p : "";
+    reader->n = n;
+    reader->at = reader->bracket = reader->error_offset = 0;
+    reader->format = format;
+    reader->depth = reader->code = 0;
+    reader->begun = false;
+    reader->problem = JOBQ_PROBLEM_NONE;
+    reader->message = NULL;
+    reader->pending = 1;
 }
 
-jobq_problem jobq_reader_problem(const jobq_reader *r)
+jobq_problem jobq_reader_problem(const jobq_reader *reader)
 {
-    return r ? r->problem : JOBQ_PROBLEM_NONE;
+    return reader ? reader->problem : JOBQ_PROBLEM_NONE;
 }
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-static int report_error(const jobq_reader *r)
+static int report_error(const jobq_reader *reader)
 {
     static const char *const names[] = {
         [JOBQ_PROBLEM_NONE] = "invalid",      [JOBQ_PROBLEM_TRUNCATED] = "truncated",
         [JOBQ_PROBLEM_TRAILING] = "too long", [JOBQ_PROBLEM_MALFORMED] = "malformed",
         [JOBQ_PROBLEM_TOO_DEEP] = "too deep",
     };
-    const char *name = names[r->problem];
+    const char *name = names[reader->problem];
 
-    if (r->code == JOBQ_ENOMEM)
+    if (reader->code == JOBQ_ENOMEM)
         return jobq__error_nomem();
     /* JSON is often typed by hand. "Truncated" or "too long" would suggest damaged data, when the
      * cause is usually a typing error such as an unclosed bracket. */
-    if (r->format == JOBQ_FORMAT_JSON &&
-        (r->problem == JOBQ_PROBLEM_TRUNCATED || r->problem == JOBQ_PROBLEM_TRAILING))
+    if (reader->format == JOBQ_FORMAT_JSON &&
+        (reader->problem == JOBQ_PROBLEM_TRUNCATED || reader->problem == JOBQ_PROBLEM_TRAILING))
         name = "not valid JSON";
-    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", name, r->error_offset,
-                           r->message);
+    return jobq__error_set(reader->code, "payload is %s at byte %zu: %s", name,
+                           reader->error_offset, reader->message);
 }
 
-int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message)
+int jobq__reader_fail(jobq_reader *reader, jobq_problem problem, size_t at, const char *message)
 {
-    if (r->code)
-        return r->code;
-    r->code = JOBQ_EPAYLOAD;
-    r->problem = problem;
-    r->message = message;
-    r->error_offset = at;
-    return report_error(r);
+    if (reader->code)
+        return reader->code;
+    reader->code = JOBQ_EPAYLOAD;
+    reader->problem = problem;
+    reader->message = message;
+    reader->error_offset = at;
+    return report_error(reader);
 }
 
-int jobq__reader_nomem(jobq_reader *r)
+int jobq__reader_nomem(jobq_reader *reader)
 {
-    r->code = JOBQ_ENOMEM;
-    return report_error(r);
+    reader->code = JOBQ_ENOMEM;
+    return report_error(reader);
 }
 
-static int truncated(jobq_reader *r, size_t at, const char *message)
+static int truncated(jobq_reader *reader, size_t at, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, at, message);
+    return jobq__reader_fail(reader, JOBQ_PROBLEM_TRUNCATED, at, message);
 }
 
-static int malformed(jobq_reader *r, size_t at, const char *message)
+static int malformed(jobq_reader *reader, size_t at, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, message);
+    return jobq__reader_fail(reader, JOBQ_PROBLEM_MALFORMED, at, message);
 }
 
 /* ---- containers and keys --------------------------------------------------------------------- */
 
-int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at)
+int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t at)
 {
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
-    jobq__frame *f;
+    jobq__frame *frame;
 
-    if (r->depth == JOBQ_MAX_DEPTH + r->outer_levels)
-        return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
+    if (reader->depth == JOBQ_MAX_DEPTH + reader->outer_levels)
+        return jobq__reader_fail(reader, JOBQ_PROBLEM_TOO_DEEP, at,
                                  "more than 64 levels of nested lists and maps");
-    if (r->format == JOBQ_FORMAT_MSGPACK && r->pending + values > r->n - r->at)
-        return truncated(r, at, "a list or map declares more values than there are bytes left");
-    r->pending += values;
-    f = &r->frames[r->depth++];
-    f->left = values;
-    f->kind = (uint8_t)kind;
-    f->begun = false;
-    f->decoded_keys = r->decoded_keys.n;
-    jobq__keys_begin(&r->keys, &f->keys);
+    if (reader->format == JOBQ_FORMAT_MSGPACK && reader->pending + values > reader->n - reader->at)
+        return truncated(reader, at,
+                         "a list or map declares more values than there are bytes left");
+    reader->pending += values;
+    frame = &reader->frames[reader->depth++];
+    frame->left = values;
+    frame->kind = (uint8_t)kind;
+    frame->begun = false;
+    frame->decoded_keys = reader->decoded_keys.n;
+    jobq__keys_begin(&reader->keys, &frame->keys);
     return 0;
 }
 
-void jobq__reader_leave(jobq_reader *r)
+void jobq__reader_leave(jobq_reader *reader)
 {
-    jobq__frame *f = &r->frames[--r->depth];
+    jobq__frame *frame = &reader->frames[--reader->depth];
 
-    jobq__keys_end(&r->keys, &f->keys);
-    r->decoded_keys.n = f->decoded_keys;
+    jobq__keys_end(&reader->keys, &frame->keys);
+    reader->decoded_keys.n = frame->decoded_keys;
 }
 
-int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at)
+int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offset, size_t at)
 {
-    jobq__frame *f = &r->frames[r->depth - 1];
+    jobq__frame *frame = &reader->frames[reader->depth - 1];
     int rc;
 
     if (key->kind != JOBQ_STR && key->kind != JOBQ_INT && key->kind != JOBQ_UINT)
-        return malformed(r, at, "a map's key is neither a string nor an integer");
-    r->keys.bases[JOBQ__KEY_INPUT] = r->p;
-    r->keys.bases[JOBQ__KEY_DECODED] = r->decoded_keys.p;
-    rc = jobq__keys_add(&r->keys, &f->keys, key, base, offset);
+        return malformed(reader, at, "a map's key is neither a string nor an integer");
+    reader->keys.bases[JOBQ__KEY_INPUT] = reader->p;
+    reader->keys.bases[JOBQ__KEY_DECODED] = reader->decoded_keys.p;
+    rc = jobq__keys_add(&reader->keys, &frame->keys, key, base, offset);
     if (rc < 0)
-        return jobq__reader_nomem(r);
+        return jobq__reader_nomem(reader);
     if (rc > 0)
-        return malformed(r, at, "a map has a duplicate key (1 and \"1\" count as the same key)");
+        return malformed(reader, at,
+                         "a map has a duplicate key (1 and \"1\" count as the same key)");
     key->key = true;
     return 0;
 }
@@ -254,64 +256,73 @@ static void put_float(jobq_token *t, uint64_t bits, size_t width)
     }
 }
 
-static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
+static int parse_string(jobq_reader *reader, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
 {
-    if (n > r->n - r->at)
-        return truncated(r, at, "a string or binary value extends past the end of the input");
+    if (n > reader->n - reader->at)
+        return truncated(reader, at, "a string or binary value extends past the end of the input");
     t->kind = kind;
-    t->as.text.p = r->p + r->at;
+    t->as.text.p = reader->p + reader->at;
     t->as.text.n = (size_t)n;
-    r->at += (size_t)n;
+    reader->at += (size_t)n;
     return 0;
 }
 
 /* Parses an extension, which must be a timestamp. r->at is the offset of the type byte. */
-static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
+static int parse_ext(jobq_reader *reader, jobq_token *t, uint64_t n, size_t at)
 {
-    const char *p = r->p + r->at + 1;
+    const char *p = reader->p + reader->at + 1;
     uint64_t packed;
 
-    if (n >= r->n - r->at)
-        return truncated(r, at, "an extension extends past the end of the input");
-    r->at += (size_t)n + 1;
+    if (n >= reader->n - reader->at)
+        return truncated(reader, at, "an extension extends past the end of the input");
+    reader->at += (size_t)n + 1;
     *t = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
     if (p[-1] == JOBQ__EXT_ZONED_TIME)
         return jobq__rfc3339_parse(p, (size_t)n, &t->as.time)
                    ? 0
-                   : malformed(r, at, "a timestamp with a time zone is invalid");
+                   : malformed(reader, at, "a timestamp with a time zone is invalid");
     if ((signed char)p[-1] != -1)
-        return malformed(r, at, "unsupported extension type (only -1 and 1 are allowed)");
-    if (n != 4 && n != 8 && n != 12)
-        return malformed(r, at, "a timestamp must have 4, 8 or 12 bytes");
-    packed = big_endian(p, n == 12 ? 4 : (size_t)n);
-    t->as.time.nanoseconds = n == 4 ? 0 : n == 8 ? (uint32_t)(packed >> 34) : (uint32_t)packed;
-    t->as.time.seconds = n == 12 ? (int64_t)big_endian(p + 4, 8) : (int64_t)(packed & 0x3ffffffffu);
+        return malformed(reader, at, "unsupported extension type (only -1 and 1 are allowed)");
+
+    /* The three layouts of MessagePack's timestamp extension. */
+    if (n == 4) {
+        t->as.time.seconds = (int64_t)big_endian(p, 4);
+    } else if (n == 8) { /* 30 bits of nanoseconds and 34 bits of seconds */
+        packed = big_endian(p, 8);
+        t->as.time.nanoseconds = (uint32_t)(packed >> 34);
+        t->as.time.seconds = (int64_t)(packed & 0x3ffffffffu);
+    } else if (n == 12) {
+        t->as.time.nanoseconds = (uint32_t)big_endian(p, 4);
+        t->as.time.seconds = (int64_t)big_endian(p + 4, 8);
+    } else {
+        return malformed(reader, at, "a timestamp must have 4, 8 or 12 bytes");
+    }
     if (t->as.time.nanoseconds > 999999999)
-        return malformed(r, at, "a timestamp has more than 999999999 nanoseconds");
+        return malformed(reader, at, "a timestamp has more than 999999999 nanoseconds");
     return 0;
 }
 
-static int parse_container(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t count)
+static int parse_container(jobq_reader *reader, jobq_token *t, jobq_kind kind, uint64_t count)
 {
     t->kind = kind;
     t->as.count = (size_t)count;
-    r->pending--;
+    reader->pending--;
     return 1; /* the caller enters it, once the token is accepted */
 }
 
 /* A value whose first byte is one of c0 to df. */
-static int parse_typed(jobq_reader *r, jobq_token *t, unsigned format_byte, size_t at)
+static int parse_typed(jobq_reader *reader, jobq_token *t, unsigned format_byte, size_t at)
 {
     unsigned op = formats[format_byte - 0xc0].op;
     size_t width = formats[format_byte - 0xc0].width;
     uint64_t number = 0;
 
     if (op == OP_FIXEXT)
-        return parse_ext(r, t, width, at);
-    if (width > r->n - r->at)
-        return truncated(r, at, "a number or length extends past the end of the input");
-    number = big_endian(r->p + r->at, width);
-    r->at += width;
+        return parse_ext(reader, t, width, at);
+    if (width > reader->n - reader->at)
+        return truncated(reader, at, "a number or length extends past the end of the input");
+    number = big_endian(reader->p + reader->at, width);
+    reader->at += width;
     switch (op) {
     case OP_NIL:
         t->kind = JOBQ_NIL;
@@ -330,130 +341,132 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned format_byte, size
         put_int(t, number, width);
         return 0;
     case OP_BYTES:
-        return parse_string(r, t, JOBQ_BYTES, number, at);
+        return parse_string(reader, t, JOBQ_BYTES, number, at);
     case OP_STR:
-        return parse_string(r, t, JOBQ_STR, number, at);
+        return parse_string(reader, t, JOBQ_STR, number, at);
     case OP_EXT:
-        return parse_ext(r, t, number, at);
+        return parse_ext(reader, t, number, at);
     case OP_LIST:
-        return parse_container(r, t, JOBQ_LIST, number);
+        return parse_container(reader, t, JOBQ_LIST, number);
     case OP_MAP:
-        return parse_container(r, t, JOBQ_MAP, number);
+        return parse_container(reader, t, JOBQ_MAP, number);
     default:
-        return malformed(r, at, "reserved type byte 0xc1");
+        return malformed(reader, at, "reserved type byte 0xc1");
     }
 }
 
 /* Returns 0 for a scalar, 1 for the start of a container, or an error code. */
-static inline int parse_value(jobq_reader *r, jobq_token *t)
+static inline int parse_value(jobq_reader *reader, jobq_token *t)
 {
-    size_t at = r->at;
+    size_t at = reader->at;
     unsigned format_byte;
 
-    if (at == r->n)
-        return truncated(r, at, "a value is missing");
-    format_byte = (unsigned char)r->p[r->at++];
+    if (at == reader->n)
+        return truncated(reader, at, "a value is missing");
+    format_byte = (unsigned char)reader->p[reader->at++];
+    /* The formats fixint, fixmap, fixarray and fixstr have their value or length in this byte. */
     if (format_byte <= 0x7f || format_byte >= 0xe0) {
         put_int(t, format_byte, 1);
         return 0;
     }
     if (format_byte <= 0x8f)
-        return parse_container(r, t, JOBQ_MAP, format_byte & 0x0f);
+        return parse_container(reader, t, JOBQ_MAP, format_byte & 0x0f);
     if (format_byte <= 0x9f)
-        return parse_container(r, t, JOBQ_LIST, format_byte & 0x0f);
+        return parse_container(reader, t, JOBQ_LIST, format_byte & 0x0f);
     if (format_byte <= 0xbf)
-        return parse_string(r, t, JOBQ_STR, format_byte & 0x1f, at);
-    return parse_typed(r, t, format_byte, at);
+        return parse_string(reader, t, JOBQ_STR, format_byte & 0x1f, at);
+    return parse_typed(reader, t, format_byte, at);
 }
 
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
 {
-    jobq_reader r; /* parse_value uses only these fields */
+    jobq_reader reader; /* parse_value uses only these fields */
 
-    r.p = input->p;
-    r.n = input->n;
-    r.at = r.pending = 0;
-    r.code = JOBQ_EPAYLOAD; /* a reader that has failed does not set the last error again */
-    if (parse_value(&r, token) < 0)
+    reader.p = input->p;
+    reader.n = input->n;
+    reader.at = reader.pending = 0;
+    reader.code = JOBQ_EPAYLOAD; /* a reader that has failed does not set the last error again */
+    if (parse_value(&reader, token) < 0)
         return false;
-    *input = (jobq_slice){r.p + r.at, r.n - r.at};
+    *input = (jobq_slice){reader.p + reader.at, reader.n - reader.at};
     return true;
 }
 
-static int accept_value(jobq_reader *r, jobq_token *t, bool container, size_t at)
+static int accept_value(jobq_reader *reader, jobq_token *t, bool container, size_t at)
 {
-    jobq__frame *f = r->depth ? &r->frames[r->depth - 1] : NULL;
-    size_t offset = t->kind == JOBQ_STR ? (size_t)(t->as.text.p - r->p) : 0;
+    jobq__frame *frame = reader->depth ? &reader->frames[reader->depth - 1] : NULL;
+    size_t offset = t->kind == JOBQ_STR ? (size_t)(t->as.text.p - reader->p) : 0;
     int rc;
 
     if (t->kind == JOBQ_STR && !jobq__utf8_valid(t->as.text.p, t->as.text.n))
-        return malformed(r, at, "a string is not valid UTF-8");
-    if (f && jobq__frame_wants_key(f)) {
-        rc = jobq__reader_key(r, t, JOBQ__KEY_INPUT, offset, at);
+        return malformed(reader, at, "a string is not valid UTF-8");
+    if (frame && jobq__frame_wants_key(frame)) {
+        rc = jobq__reader_key(reader, t, JOBQ__KEY_INPUT, offset, at);
         if (rc < 0)
             return rc;
     }
-    if (f)
-        f->left--;
+    if (frame)
+        frame->left--;
     if (container)
-        return jobq__reader_enter(r, t->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
+        return jobq__reader_enter(reader, t->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
                                   t->as.count, at);
-    r->pending--;
+    reader->pending--;
     return 0;
 }
 
-static int next_msgpack(jobq_reader *r, jobq_token *token)
+static int next_msgpack(jobq_reader *reader, jobq_token *token)
 {
     jobq_token t = {0};
     size_t at;
     int rc;
 
-    while (r->depth && r->frames[r->depth - 1].left == 0)
-        jobq__reader_leave(r);
-    at = r->at;
-    if (r->begun && r->depth == 0)
-        return at == r->n ? 0
-                          : jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, at,
-                                              "unexpected bytes after the value");
-    rc = parse_value(r, &t);
+    while (reader->depth && reader->frames[reader->depth - 1].left == 0)
+        jobq__reader_leave(reader);
+    at = reader->at;
+    if (reader->begun && reader->depth == 0)
+        return at == reader->n ? 0
+                               : jobq__reader_fail(reader, JOBQ_PROBLEM_TRAILING, at,
+                                                   "unexpected bytes after the value");
+    rc = parse_value(reader, &t);
     if (rc >= 0)
-        rc = accept_value(r, &t, /* container */ rc, at);
+        rc = accept_value(reader, &t, /* container */ rc, at);
     if (rc < 0)
         return rc;
-    r->begun = true;
+    reader->begun = true;
     *token = t;
     return 1;
 }
 
-int jobq__reader_step(jobq_reader *r, jobq_token *token)
+int jobq__reader_step(jobq_reader *reader, jobq_token *token)
 {
-    if (r->code)
-        return report_error(r);
-    if (r->n > UINT32_MAX)
-        return malformed(r, 0, "longer than 4294967295 bytes");
-    return r->format == JOBQ_FORMAT_JSON ? jobq__json_next(r, token) : next_msgpack(r, token);
+    if (reader->code)
+        return report_error(reader);
+    if (reader->n > UINT32_MAX)
+        return malformed(reader, 0, "longer than 4294967295 bytes");
+    return reader->format == JOBQ_FORMAT_JSON ? jobq__json_next(reader, token)
+                                              : next_msgpack(reader, token);
 }
 
-int jobq_reader_next(jobq_reader *r, jobq_token *token)
+int jobq_reader_next(jobq_reader *reader, jobq_token *token)
 {
     jobq__error_clear();
-    return jobq__reader_step(r, token);
+    return jobq__reader_step(reader, token);
 }
 
 /* Every push calls this, so that workers can decode every accepted job. MessagePack bodies with
  * small maps need no allocation. */
 int jobq_payload_check(int format, const void *p, size_t n)
 {
-    jobq_reader r;
+    jobq_reader reader;
     jobq_token token;
     int rc;
 
     jobq__error_clear();
-    jobq__reader_init(&r);
-    jobq_reader_open(&r, format, p, n);
+    jobq__reader_init(&reader);
+    jobq_reader_open(&reader, format, p, n);
     do
-        rc = jobq__reader_step(&r, &token);
+        rc = jobq__reader_step(&reader, &token);
     while (rc > 0);
-    jobq__reader_fini(&r);
+    jobq__reader_fini(&reader);
     return rc;
 }

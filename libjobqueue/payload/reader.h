@@ -65,7 +65,9 @@ int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, s
 /* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
 static inline size_t jobq__token_children(const jobq_token *t)
 {
-    return t->kind == JOBQ_LIST ? t->as.count : t->kind == JOBQ_MAP ? 2 * t->as.count : 0;
+    if (t->kind == JOBQ_LIST)
+        return t->as.count;
+    return t->kind == JOBQ_MAP ? 2 * t->as.count : 0;
 }
 /* Takes one MessagePack token off *input, and returns false if there is none. This is safe for any
  * input and faster than a reader, because it checks neither UTF-8 nor the structure. */

@@ -133,8 +133,12 @@ int jobq_writer_nil(jobq_writer *w)
 
 int jobq_writer_bool(jobq_writer *w, bool value)
 {
-    if (begin_value(w, VALUE_ONLY) == 0)
-        value ? msgpack_pack_true(&w->packer) : msgpack_pack_false(&w->packer);
+    if (begin_value(w, VALUE_ONLY) != 0)
+        return w->code;
+    if (value)
+        msgpack_pack_true(&w->packer);
+    else
+        msgpack_pack_false(&w->packer);
     return w->code;
 }
 
