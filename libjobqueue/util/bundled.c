@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the CA certificates and the other files of bundled libraries.
+ * Finds the CA certificates and other files for the libraries that the self-contained Python wheel
+ * bundles (JOBQ_BUNDLED_CLIENTS). Their built-in paths are those of the build machine, and may not
+ * exist where the wheel is installed.
  */
 #include "util/bundled.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses the durations that people type.
+ * Parses durations such as "90s" or "1h30m" in options and commands. Each unit may occur once, from
+ * the largest to the smallest, so the parser tries them in that order.
  */
 #include "util/duration.h"
 

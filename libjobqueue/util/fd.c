@@ -59,12 +59,13 @@ void jobq__fd_drain(int fd)
 
 int jobq__fd_wait(int fd, int64_t timeout_ms)
 {
+    enum { MAX_WAIT_MS = 3600000 };
     struct pollfd p = {.fd = fd, .events = POLLIN};
-    int n = poll(&p, fd >= 0 ? 1 : 0,
-                 timeout_ms < 0         ? -1
-                 : timeout_ms > 3600000 ? 3600000
-                                        : (int)timeout_ms);
+    int n;
 
+    if (timeout_ms > MAX_WAIT_MS)
+        timeout_ms = MAX_WAIT_MS;
+    n = poll(&p, fd >= 0 ? 1 : 0, timeout_ms < 0 ? -1 : (int)timeout_ms);
     return n > 0 ? 1 : n;
 }
 

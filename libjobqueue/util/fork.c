@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The pthread_atfork handlers of the library. Children created by a raw clone() are not detected.
+ * Keeps the library usable after fork(), with two sets of pthread_atfork handlers:
+ *
+ *  - SQLite's connections must not be open during a fork, so its driver registers functions that
+ *    suspend and resume them.
+ *  - The fork generation is a number that changes in each child. An object that records it can
+ *    tell, without a system call, that it was inherited from the parent.
+ *
+ * Children created by a raw clone() are not detected.
  */
 #include "util/fork.h"
 

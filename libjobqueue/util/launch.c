@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records how this process was started (launch.h). On Linux, /proc has the original environment
- * even if the application has changed variables before it loads the library.
+ * Records the command line, environment, directory and descriptors with which this process was
+ * started, so that a worker can execute the same command again for a restart or a new child.
+ *
+ * Applications change these, so constructors record them when the library is loaded. On Linux,
+ * /proc has the original environment even if the application has changed variables before then.
  */
 #include "util/launch.h"
 

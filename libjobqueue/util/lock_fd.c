@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Open file description locks, and a list of released descriptors that cannot be closed yet.
- * lock_fd.h explains why.
+ * Opens and locks files that other code in this process may also lock, such as an SQLite database
+ * that the application uses too.
+ *
+ * Closing any descriptor of a file releases all POSIX locks that the process has on it. A released
+ * descriptor therefore stays open in a list of idle ones, until it is reused or the file has no
+ * locks. This file's own locks are open file description (OFD) locks, which belong to one
+ * descriptor and conflict with POSIX locks even within a process.
  */
 #include "util/lock_fd.h"
 

@@ -42,12 +42,12 @@ static int each_entry(const char *path, bool lists_fds, jobq__process_visitor vi
 
 int jobq__process_each_fd(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/fd", true, visit, user_data);
+    return each_entry("/proc/self/fd", /* lists_fds */ true, visit, user_data);
 }
 
 int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/task", false, visit, user_data);
+    return each_entry("/proc/self/task", /* lists_fds */ false, visit, user_data);
 }
 
 static int count_entry(void *user_data, int id)

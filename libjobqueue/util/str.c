@@ -25,8 +25,16 @@ static bool is_continuation(unsigned char c)
 
 static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
 {
-    *low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-    *high = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
+    *low = 0x80;
+    *high = 0xbf;
+    if (lead == 0xe0)
+        *low = 0xa0; /* excludes overlong forms */
+    else if (lead == 0xf0)
+        *low = 0x90; /* excludes overlong forms */
+    else if (lead == 0xed)
+        *high = 0x9f; /* excludes surrogates */
+    else if (lead == 0xf4)
+        *high = 0x8f; /* excludes code points above U+10FFFF */
 }
 
 size_t jobq__utf8_step(const char *p, size_t n)
@@ -39,11 +47,13 @@ size_t jobq__utf8_step(const char *p, size_t n)
         return 0;
     if (s[0] < 0x80)
         return 1;
-    len = s[0] >= 0xc2 && s[0] <= 0xdf   ? 2
-          : (s[0] & 0xf0) == 0xe0        ? 3
-          : s[0] >= 0xf0 && s[0] <= 0xf4 ? 4
-                                         : 0;
-    if (len == 0 || n < len)
+    if (s[0] < 0xc2 || s[0] > 0xf4) /* not the first byte of a character */
+        return 0;
+    if (s[0] < 0xe0)
+        len = 2;
+    else
+        len = s[0] < 0xf0 ? 3 : 4;
+    if (n < len)
         return 0;
     second_byte_range(s[0], &low, &high);
     if (s[1] < low || s[1] > high)
@@ -282,11 +292,12 @@ static bool same_letter(char a, char b)
 }
 
 /* Computes cell (i, j) of the distance matrix. `above` and `two_above` are rows i - 1 and i - 2.
- * i + j == 2 at the first letters, where a change costs 2. */
+ * Changing the first letter costs 2. */
 static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, const size_t *row,
                             const size_t *above, const size_t *two_above)
 {
-    const size_t change = same_letter(a[i - 1], b[j - 1]) ? 0 : i + j == 2 ? 2 : 1;
+    const size_t mismatch_cost = i == 1 && j == 1 ? 2 : 1;
+    const size_t change = same_letter(a[i - 1], b[j - 1]) ? 0 : mismatch_cost;
     size_t best = above[j - 1] + change;
 
     best = above[j] + 1 < best ? above[j] + 1 : best;

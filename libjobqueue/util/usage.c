@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Measures attempts with getrusage. The kernel keeps one peak resident size per process, so each
- * reading resets it.
+ * Measures the CPU time and peak memory of each attempt of a job, by calling getrusage before and
+ * after it. The kernel keeps only one peak resident size per process, so each reading resets it.
+ *
+ * To keep very short jobs cheap, the kernel is asked at most once per millisecond.
  */
 #include "util/usage.h"
 
@@ -16,7 +18,7 @@ static int64_t sum_cpu_us(const struct rusage *usage)
            usage->ru_utime.tv_usec + usage->ru_stime.tv_usec;
 }
 
-/* See proc(5). Returns false on other systems than Linux. */
+/* Writing "5" resets the peak to the current size; see proc(5). Returns false except on Linux. */
 static bool reset_peak(void)
 {
     const int fd = open("/proc/self/clear_refs", O_WRONLY | O_CLOEXEC);

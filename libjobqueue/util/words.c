@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds whole words in text (see words.h).
+ * Finds whole words in text, for searching jobs: "42" matches "order 42", but not "1425". The
+ * caller names the joiners, which are characters that do not end a word if they stand between two
+ * letters. With "@" and ".", an email address is one word.
  */
 #include "util/words.h"
 
