@@ -164,11 +164,13 @@ typedef struct {
  * Jobs are retried in the order of their pushes. Cancelling or deleting waiting jobs waits up to
  * five seconds for the matching jobs that workers have reserved but may not have started.
  *
- * A move waits in the same way, and keeps ids, due times and order (rule F11). It needs about 150
- * bytes of memory per job of a queue, and returns JOBQ_EUNSUPPORTED on Redis Cluster.
+ * A move waits in the same way, and keeps ids, due times and order (rule F11 in
+ * doc/reference/behaviour.md). It needs about 150 bytes of memory per job of a queue, and returns
+ * JOBQ_EUNSUPPORTED on Redis Cluster.
  *
- * A deletion with the state "any" and a tag, argument, group or search is an erasure (rule F10). It
- * also deletes child jobs, failure hooks and what flows keep of the jobs, and triggers no callback.
+ * A deletion with the state "any" and a tag, argument, group or search is an erasure (rule F10 in
+ * doc/reference/behaviour.md). It also deletes child jobs, failure hooks and what flows keep of the
+ * jobs, and triggers no callback.
  *
  * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
  * dry run, or another error code. @since 0.1 */

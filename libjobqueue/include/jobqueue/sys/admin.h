@@ -80,8 +80,9 @@ JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *que
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
-/* Receives the jobs that are embedded in another: those that the framework stores in its payload
- * and pushes later, such as the rest of a chain. */
+/* An erasure deletes all jobs that match a filter such as the tag user:42, and the data that
+ * derives from them. This object receives the jobs that are embedded in another: those that the
+ * framework stores in its payload and pushes later, such as the rest of a chain. */
 typedef struct jobq_embedded_jobs jobq_embedded_jobs;
 
 /* Describes one of them by its name, payload, tags and group. It inherits the tags and arguments of

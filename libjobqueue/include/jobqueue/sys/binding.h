@@ -120,8 +120,8 @@ JOBQ_API int jobq_secret_register(const char *plaintext, size_t n);
 /* Masks those secrets in text that the caller stores or truncates itself. Returns `text`, also if
  * `job` is NULL, or a NUL-terminated copy that lives as long as the job. @since 0.1 */
 JOBQ_API jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text);
-/* Like jobq_secret_register, for a string in the job's hidden arguments. Ignores one outside the
- * bounds of rule P4. Returns false if `job` is NULL or takes no more values. @since 0.1 */
+/* Like jobq_secret_register, for a string in the job's hidden arguments. Ignores one of less than 4
+ * or more than 8192 bytes. Returns false if `job` is NULL or takes no more values. @since 0.1 */
 JOBQ_API bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value);
 /* Makes jobq_job_mask_message return "(hidden)" for the rest of the attempt. `job` may be NULL.
  * @since 0.1 */

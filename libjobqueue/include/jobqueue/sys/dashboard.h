@@ -51,7 +51,8 @@ JOBQ_API void jobq_dashboard_reply_free(jobq_dashboard_reply *reply);
 
 /* For a dashboard that needs no login in development. Call it for each header of a request, and
  * with `header` NULL for the address of the connection's peer. Returns 0, or JOBQ_EINVAL if the
- * value shows that the request is not local (rule X7). Thread-safe. @since 0.1 */
+ * value shows that the request is not local (rule X7 in doc/reference/behaviour.md). Thread-safe.
+ * @since 0.1 */
 JOBQ_API int jobq_dashboard_check_local(const char *header, const char *value);
 
 JOBQ_END_DECLS

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the commands and the dashboard show about recent activity (rule N9). In these functions,
- * `name` is the name of a queue, or NULL for all. They return 0 or an error code.
+ * What the commands and the dashboard show about recent activity (rule N9 in
+ * doc/reference/behaviour.md). In these functions, `name` is the name of a queue, or NULL for all.
+ * They return 0 or an error code.
  */
 #ifndef JOBQUEUE_SYS_HISTORY_H
 #define JOBQUEUE_SYS_HISTORY_H

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Several named pools that one command starts (doc/guides/scaling.md). A binding checks each pool,
- * calls jobq_pools_start, and runs an ordinary worker if that selects a pool.
+ * Starts several named pools with one command, as Horizon does with its supervisors. A pool is a
+ * worker with its own queues, options and child processes (doc/guides/scaling.md).
+ *
+ * A language binding checks each pool, calls jobq_pools_start, and runs an ordinary worker if that
+ * selects a pool.
  */
 #ifndef JOBQUEUE_SYS_POOLS_H
 #define JOBQUEUE_SYS_POOLS_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Short ids, which the commands and the dashboard accept (rule F8). A short id is the start or the
- * end of a UUID. Other ids cannot be shortened, because "order-1" must never mean "order-12".
+ * Short ids, which the commands and the dashboard accept (rule F8 in doc/reference/behaviour.md). A
+ * short id is the start or the end of a UUID. Other ids cannot be shortened, because "order-1" must
+ * never mean "order-12".
  */
 #ifndef JOBQUEUE_SYS_SHORT_ID_H
 #define JOBQUEUE_SYS_SHORT_ID_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Resolves the job names that operators type (rule F7). A job's short name follows the last "." or
- * backslash of its display name.
+ * Lets operators type a short job name, such as SendInvoice for App\Jobs\SendInvoice. The short
+ * name is the part after the last "." or backslash. The store has no list of job names, so the full
+ * name is looked up among the workers, metrics and jobs.
  */
 #ifndef JOBQUEUE_SYS_SHORT_NAMES_H
 #define JOBQUEUE_SYS_SHORT_NAMES_H

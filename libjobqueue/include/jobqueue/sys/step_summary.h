@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * What a job's steps and undos are doing now, as the console and the dashboard show it.
+ *
+ * A step is a part of a handler whose outcome is stored, so that a retry skips it. Its undo is a
+ * compensating function, which runs if the job is cancelled or gives up (fails for good).
+ * jobqueue/steps.h describes both.
  */
 #ifndef JOBQUEUE_SYS_STEP_SUMMARY_H
 #define JOBQUEUE_SYS_STEP_SUMMARY_H

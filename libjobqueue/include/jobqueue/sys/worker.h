@@ -31,7 +31,8 @@ JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mar
  * @since 0.1 */
 JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
 /* Names the queue to which the jobs of the last registered handler are pushed, for a note in the
- * log (rule G4). Call it at most once after jobq_worker_handle has succeeded. @since 0.1 */
+ * log (rule G4 in doc/reference/behaviour.md). Call it at most once after jobq_worker_handle has
+ * succeeded. @since 0.1 */
 JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue);
 /* Declares that handlers from the resolver have options of their own. The caller must then call
  * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
@@ -74,7 +75,8 @@ JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
  * other times. @since 0.1 */
 JOBQ_API void jobq_worker_veto(jobq_worker *worker);
 /* Reports that something which this process needs for all jobs has failed, such as a `looping`
- * listener (rule M2). It starts no job until the next `looping` event, which follows a backoff.
+ * listener (rule M2 in doc/reference/behaviour.md). It starts no job until the next `looping`
+ * event, which follows a backoff.
  *
  * Before the first step, this means that a `child.started` listener has failed. The next step is
  * then either JOBQ_STEP_EVENT, to call that listener again, or JOBQ_STEP_STOP.
@@ -107,13 +109,14 @@ typedef struct {
     /* Called once in the master before the first fork. If the application has a database connection
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
      * buffer of `size` bytes. The options preload and check_connections decide the result.
-     * Except on Linux, a worker with this callback does not preload by default (rule K6). */
+     * Except on Linux, a worker with this callback does not preload by default (rule K6 in
+     * doc/reference/behaviour.md). */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
     /* Fills a zeroed trace before a child is killed or crashes. It is called from a Unix signal
      * handler, and must not allocate, block or run application code. */
     void (*trace)(jobq_trace *out);
     /* Calls `add` with `list` and the path of each source file that this process has loaded. The
-     * master calls it once, to notice changed code (rule G9). */
+     * master calls it once, to notice changed code (rule G9 in doc/reference/behaviour.md). */
     void (*list_sources)(void (*add)(void *list, const char *path), void *list);
     /* Called in the master's loop, which waits for it. Returns the milliseconds until the next
      * call, or -1 for none. Unlike a thread, it can hold no lock while a child is forked. It is
