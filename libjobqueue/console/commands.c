@@ -18,7 +18,7 @@ static const jobq__command commands[] = {
     {
         .name = "work",
         .topic = JOBQ__TOPIC_WORKERS,
-        .example = "work --queue=high,default --processes=4",
+        .example = "work --processes=4",
         .arguments = "[CONNECTION|DSN]",
         .summary = "start a worker and process jobs",
         .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "

@@ -41,7 +41,8 @@ use Laravel\Horizon\HorizonServiceProvider;
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
 {
-    private const WORKER_COMMANDS = ['jobqueue:start', 'jobqueue:work'];
+    /** Telescope compares only the first word of `jobqueue work`. */
+    private const WORKER_COMMANDS = ['jobqueue', 'jobqueue:start', 'jobqueue:work'];
 
     public function register(...$arguments): void
     {
@@ -261,7 +262,7 @@ final class ServiceProvider extends Base
             object $event,
         ): void {
             if (
-                in_array($event->command, self::WORKER_COMMANDS, true) ||
+                in_array(ConsoleCommand::fullName($event->command, $event->input), self::WORKER_COMMANDS, true) ||
                 ($event->command === 'horizon' && app(Horizon::class)->isReplaced)
             ) {
                 $event->command = 'queue:work';

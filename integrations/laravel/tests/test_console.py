@@ -54,7 +54,7 @@ def test_help_describes_the_command(pool):
 
 @pytest.mark.parametrize("words", ["jobqueue", "jobqueue -h", "help jobqueue"])
 def test_help_names_the_worker_of_the_package(pool, words):
-    assert "$ php artisan jobqueue:work " in pool.artisan(*words.split())
+    assert "$ php artisan jobqueue work " in pool.artisan(*words.split())
 
 
 def test_other_commands_keep_their_help(pool):
@@ -69,8 +69,18 @@ def test_hints_name_artisan(pool):
     assert '"php artisan jobqueue --connection=tested resume"' in doctor.log.read_text()
 
 
-def test_work_refers_to_the_worker_of_the_package(pool):
-    assert "jobqueue:work" in pool.start("jobqueue", "--json", "work").output(2)
+def test_work_runs_the_worker_of_the_package(pool):
+    pool.php(r"dispatch(new Fixtures\EmptyJob);")
+    pool.on_boot(
+        r"Event::listen(fn (Illuminate\Console\Events\CommandStarting $e) => record($e->command));"
+    )
+    assert "DONE" in pool.artisan("--env", "local", "jobqueue", "work", "--stop-when-empty")
+    assert pool.notes() == ["queue:work"]
+
+
+@pytest.mark.parametrize("words", ["start --help", "help start"])
+def test_help_describes_a_command_of_the_package(pool, words):
+    assert "Run the pools" in pool.artisan("jobqueue", *words.split())
 
 
 @pytest.mark.parametrize(

@@ -303,7 +303,7 @@ def test_telescope_and_nightwatch_recognise_the_worker(pool):
         Event::listen(fn (Illuminate\Console\Events\CommandStarting $event) => record($event->command));"""
     )
     pool.work()
-    assert pool.notes() == [["own", "jobqueue:start", "jobqueue:work"], "queue:work"]
+    assert pool.notes() == [["own", "jobqueue", "jobqueue:start", "jobqueue:work"], "queue:work"]
 
 
 def test_pool_survives_and_logs_a_crash(pool):

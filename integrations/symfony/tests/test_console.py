@@ -49,11 +49,20 @@ def test_help_describes_the_command(pool):
 
 
 def test_help_names_the_worker_of_the_bundle(pool):
-    assert "$ bin/console jobqueue:work " in pool.console("jobqueue").output()
+    assert "$ bin/console jobqueue work " in pool.console("jobqueue").output()
 
 
-def test_work_refers_to_the_worker_of_the_bundle(pool):
-    assert "jobqueue:work" in pool.console("jobqueue", "work").output(2)
+def test_work_runs_the_worker_of_the_bundle(pool):
+    pool.send("$this->note(1); usleep(500000); $this->note(2)")
+    worker = pool.console("jobqueue", "work", "async")
+    wait_until(pool.notes)
+    worker.terminate()
+    worker.output()
+    assert pool.notes() == [1, 2]
+
+
+def test_help_describes_the_worker_of_the_bundle(pool):
+    assert "--time-limit" in pool.console("jobqueue", "work", "--help").output()
 
 
 def test_a_signal_ends_a_command_that_waits(pool):
