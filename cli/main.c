@@ -22,15 +22,17 @@ int main(int argc, char **argv)
     };
     int code = program_run_wrapper(argc, argv);
 
-    if (code >= 0)
+    if (code >= 0) /* this process was only meant to start a job's program; see exec.h */
         return code;
     /* jobq_mask_process_title() hides passwords from ps by overwriting the original argument
      * strings, so the command is parsed from copies. */
-    for (int i = 1; i < argc; i++)
-        if (!(argv[i] = strdup(argv[i]))) {
+    for (int i = 1; i < argc; i++) {
+        argv[i] = strdup(argv[i]);
+        if (!argv[i]) {
             perror("jobqueue");
             return 1;
         }
+    }
     jobq_mask_process_title();
     return jobq_console_main(&console, argc, argv);
 }

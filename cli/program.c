@@ -64,6 +64,13 @@ static int check_program(const char *path)
     return access(path, X_OK) == 0 ? 0 : errno;
 }
 
+static const char *next_directory(const char *list)
+{
+    const char *colon = strchr(list, ':');
+
+    return colon ? colon + 1 : NULL;
+}
+
 int program_find(const char *name, char *path, size_t size)
 {
     const char *dirs = getenv("PATH");
@@ -74,8 +81,10 @@ int program_find(const char *name, char *path, size_t size)
             return ENAMETOOLONG;
         return check_program(path);
     }
-    for (const char *p = dirs && *dirs ? dirs : "/usr/local/bin:/usr/bin:/bin"; p;
-         p = strchr(p, ':'), p += p != NULL) {
+
+    if (!dirs || !*dirs)
+        dirs = "/usr/local/bin:/usr/bin:/bin";
+    for (const char *p = dirs; p; p = next_directory(p)) {
         int n = (int)strcspn(p, ":");
 
         if ((size_t)snprintf(path, size, "%.*s%s%s", n, p, n ? "/" : "./", name) >= size)
@@ -139,14 +148,16 @@ static const char wrapper_option[] = "--exec-child";
  * run concurrently with the job's retry. */
 int program_run_wrapper(int argc, char **argv)
 {
-    if (argc < 5 || strcmp(argv[1], wrapper_option) != 0)
+    enum { OPTION = 1, PARENT_PID, PATH, FIRST_ARG };
+
+    if (argc <= FIRST_ARG || strcmp(argv[OPTION], wrapper_option) != 0)
         return -1;
     os_kill_on_parent_exit();
     /* The worker died before the signal was requested, so the kernel will not send it. */
-    if (getppid() != (pid_t)strtol(argv[2], NULL, 10))
+    if (getppid() != (pid_t)strtol(argv[PARENT_PID], NULL, 10))
         raise(SIGKILL);
-    execv(argv[3], argv + 4);
-    fprintf(stderr, "could not start %s: %s\n", argv[3], strerror(errno));
+    execv(argv[PATH], argv + FIRST_ARG);
+    fprintf(stderr, "could not start %s: %s\n", argv[PATH], strerror(errno));
     return 127; /* as in a shell */
 }
 
@@ -217,50 +228,53 @@ static void save_last_line(program_result *result, const char *p, size_t n)
     memcpy(result->last_line, p, result->last_line_n);
 }
 
-static void forward_lines(error_stream *s, size_t added, program_result *result)
+/* Writes the complete lines to our stderr, or the whole buffer if one line fills it. `added` bytes
+ * have just been read. */
+static void forward_lines(error_stream *stream, size_t added, program_result *result)
 {
     size_t begin = 0;
 
-    s->n += added;
-    for (size_t i = s->n - added; i < s->n; i++)
-        if (s->pending[i] == '\n') {
-            save_last_line(result, s->pending + begin, i - begin);
+    stream->n += added;
+    for (size_t i = stream->n - added; i < stream->n; i++)
+        if (stream->pending[i] == '\n') {
+            save_last_line(result, stream->pending + begin, i - begin);
             begin = i + 1;
         }
-    if (begin == 0 && s->n == sizeof(s->pending)) {
-        save_last_line(result, s->pending, s->n);
-        begin = s->n;
+    if (begin == 0 && stream->n == sizeof(stream->pending)) {
+        save_last_line(result, stream->pending, stream->n);
+        begin = stream->n;
     }
-    write_all(STDERR_FILENO, s->pending, begin);
-    s->n -= begin;
-    memmove(s->pending, s->pending + begin, s->n);
+    write_all(STDERR_FILENO, stream->pending, begin);
+    stream->n -= begin;
+    memmove(stream->pending, stream->pending + begin, stream->n);
 }
 
-static void read_stderr(error_stream *s, program_result *result)
+static void read_stderr(error_stream *stream, program_result *result)
 {
-    while (s->fd >= 0) {
-        ssize_t n = read(s->fd, s->pending + s->n, sizeof(s->pending) - s->n);
+    while (stream->fd >= 0) {
+        ssize_t n =
+            read(stream->fd, stream->pending + stream->n, sizeof(stream->pending) - stream->n);
 
         if (n > 0) {
-            forward_lines(s, (size_t)n, result);
+            forward_lines(stream, (size_t)n, result);
         } else if (n == 0) {
-            close(s->fd);
-            s->fd = -1;
+            close(stream->fd);
+            stream->fd = -1;
         } else if (errno != EINTR) {
             return;
         }
     }
 }
 
-static void finish_stderr(error_stream *s, program_result *result)
+static void finish_stderr(error_stream *stream, program_result *result)
 {
-    read_stderr(s, result);
-    save_last_line(result, s->pending, s->n);
-    write_all(STDERR_FILENO, s->pending, s->n);
-    if (s->n)
+    read_stderr(stream, result);
+    save_last_line(result, stream->pending, stream->n);
+    write_all(STDERR_FILENO, stream->pending, stream->n);
+    if (stream->n)
         write_all(STDERR_FILENO, "\n", 1);
-    if (s->fd >= 0)
-        close(s->fd); /* a descendant of the program still has the write end open */
+    if (stream->fd >= 0)
+        close(stream->fd); /* a descendant of the program still has the write end open */
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -300,7 +314,8 @@ static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, progra
             {pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wakeup_read_fd, POLLIN, 0}};
 
         forward_interrupt(job, pid, result);
-        poll(fds, 3, pidfd >= 0 && wakeup_read_fd >= 0 ? -1 : FALLBACK_POLL_MS);
+        poll(fds, JOBQ_ARRAY_LENGTH(fds),
+             pidfd >= 0 && wakeup_read_fd >= 0 ? -1 : FALLBACK_POLL_MS);
         read_stderr(errors, result);
     }
     if (pidfd >= 0)

@@ -19,15 +19,18 @@ static bool is_escape(const char *p, char quote)
 static const char *parse_argument(const char **input, char *out)
 {
     const char *p = *input;
-    char quote = '\0';
+    char quote = '\0'; /* the quotation mark that is open */
 
     for (; *p && (quote || !strchr(whitespace, *p)); p++) {
         if (is_escape(p, quote)) {
-            if (!*++p)
+            p++;
+            if (!*p)
                 return "ends with a backslash";
             *out++ = *p;
-        } else if (quote ? *p == quote : *p == '\'' || *p == '"') {
-            quote = (char)(quote ? '\0' : *p);
+        } else if (quote && *p == quote) {
+            quote = '\0';
+        } else if (!quote && (*p == '\'' || *p == '"')) {
+            quote = *p;
         } else {
             *out++ = *p;
         }
@@ -39,7 +42,8 @@ static const char *parse_argument(const char **input, char *out)
 
 char **split_args(const char *command_line, const char **error_out)
 {
-    const size_t length = strlen(command_line), max_args = length / 2 + 2;
+    const size_t length = strlen(command_line);
+    const size_t max_args = length / 2 + 2; /* one-letter arguments, and the final NULL */
     char **args = calloc(1, max_args * sizeof(*args) + length + 1); /* pointers, then strings */
     char *next = args ? (char *)(args + max_args) : NULL;
 

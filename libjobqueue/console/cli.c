@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens the store for a command, and builds argument lists. `cli->binding` describes the host
- * program that embeds this command line (jobqueue, PHP or Python).
+ * Prepares the store for a command. jobq__cli_open creates the queue handle, deals with a SQLite
+ * file that does not exist, and expands what the user has abbreviated: a job name without its
+ * namespace, and short ids. The file also builds lists of arguments.
  */
 #include "console/cli.h"
 
@@ -22,12 +23,12 @@ static bool store_is_missing(jobq__cli *cli)
 {
     const char *file = jobq__store_file(cli->queue->store);
     const char *slash = file ? strrchr(file, '/') : NULL;
-    const char *directory =
-        slash ? jobq__arena_copy(&cli->arena, file, slash > file ? (size_t)(slash - file) : 1)
-              : NULL;
+    const char *directory;
 
-    return directory && jobq__store_file_is_missing(cli->queue->store) &&
-           access(directory, X_OK) == 0;
+    if (!slash || !jobq__store_file_is_missing(cli->queue->store))
+        return false;
+    directory = slash == file ? "/" : jobq__cli_format(cli, "%.*s", (int)(slash - file), file);
+    return access(directory, X_OK) == 0;
 }
 
 /* Applies cli->if_missing if the store is a file that does not exist. Read-only commands must not
@@ -50,6 +51,7 @@ static int handle_missing_store(jobq__cli *cli)
         cli->store_missing = false;
         return 0;
     }
+
     message = jobq__cli_format(cli,
                                "there is no store at %s; select another with JOBQUEUE_DSN, "
                                "or create it with \"%s migrate\"",
@@ -64,6 +66,7 @@ static int handle_missing_store(jobq__cli *cli)
     return cli->owns_queue ? 0 : jobq__cli_fail(cli);
 }
 
+/* The use of a short --name decides among which full names the library searches. */
 static jobq_name_lookup describe_name(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
@@ -83,15 +86,18 @@ static jobq_name_lookup describe_name(const jobq__cli *cli)
     return lookup;
 }
 
+/* Replaces --name=SendInvoice with the full name, such as App\Jobs\SendInvoice. */
 static int resolve_name(jobq__cli *cli)
 {
     jobq__cli_args *parsed = &cli->parsed;
     const char **name = parsed->filter.name ? &parsed->filter.name : &parsed->selector.name;
     const jobq_name_lookup lookup = describe_name(cli);
     char full[JOBQ_JOB_NAME_SIZE];
-    const int rc =
-        *name && !parsed->exact_name ? jobq_queue_resolve_name(cli->queue, &lookup, full) : 0;
+    int rc;
 
+    if (!*name || parsed->exact_name)
+        return 0;
+    rc = jobq_queue_resolve_name(cli->queue, &lookup, full);
     if (rc > 0) {
         jobq__cli_notice(cli, "%s is %s", *name, full);
         *name = jobq__cli_format(cli, "%s", full);
@@ -99,7 +105,7 @@ static int resolve_name(jobq__cli *cli)
     return rc < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* See `arguments` in jobq__command. */
+/* The usage line tells which arguments are ids: all for "ID...", and the first for "ID". */
 static bool is_id_argument(const jobq__cli *cli, size_t i)
 {
     const char *syntax = cli->command->arguments;
@@ -117,10 +123,11 @@ static int resolve_short_ids(jobq__cli *cli)
 
     for (size_t i = 0; i < cli->parsed.args.count; i++) {
         char id[JOBQ_ID_SIZE];
-        const int rc = is_id_argument(cli, i)
-                           ? jobq_queue_resolve_id(cli->queue, items[i], /* budget_ms */ 0, id)
-                           : 0;
+        int rc;
 
+        if (!is_id_argument(cli, i))
+            continue;
+        rc = jobq_queue_resolve_id(cli->queue, items[i], /* budget_ms */ 0, id);
         if (rc < 0)
             return jobq__cli_fail(cli);
         if (rc > 0) {

@@ -12,20 +12,23 @@
 #include "util/duration.h"
 #include "util/error.h"
 
+enum { DEFAULT_PAGE_SIZE = 50 };
+
 static int check_arguments(const jobq__cli *cli)
 {
-    const jobq__command *c = cli->command;
+    const jobq__command *command = cli->command;
     size_t n = cli->parsed.args.count;
 
     if (cli->binding.ready_worker && cli->parsed.dsn)
         return jobq__cli_usage(
             cli, "--dsn cannot be used because the application has already created its worker");
-    if (n < (size_t)c->min_args)
-        return jobq__cli_usage(cli, "%s needs %s", c->name, c->arguments);
-    if (c->max_args != JOBQ__ANY_NUMBER && n > (size_t)c->max_args)
-        return jobq__cli_usage(cli, "%s: unexpected argument \"%s\"; usage: %s %s%s%s", c->name,
-                               cli->parsed.args.items[c->max_args], cli->program, c->name,
-                               *c->arguments ? " " : "", c->arguments);
+    if (n < (size_t)command->min_args)
+        return jobq__cli_usage(cli, "%s needs %s", command->name, command->arguments);
+    if (command->max_args != JOBQ__ANY_NUMBER && n > (size_t)command->max_args)
+        return jobq__cli_usage(cli, "%s: unexpected argument \"%s\"; usage: %s %s%s%s",
+                               command->name, cli->parsed.args.items[command->max_args],
+                               cli->program, command->name, *command->arguments ? " " : "",
+                               command->arguments);
     return 0;
 }
 
@@ -70,14 +73,16 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     int code;
 
     jobq__error_clear();
+    /* A caller that was compiled against an older header passes a shorter struct. */
     if (console && console->size)
         memcpy(&cli.binding, console,
                console->size < sizeof(cli.binding) ? console->size : sizeof(cli.binding));
     cli.program = cli.binding.program ? cli.binding.program : "jobqueue";
     cli.program_file = argc > 0 ? argv[0] : NULL;
-    cli.parsed.limit = 50;
+    cli.parsed.limit = DEFAULT_PAGE_SIZE;
     cli.parsed.filter.size = sizeof(jobq_filter);
     cli.parsed.max_backlog = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
+
     jobq__terminal_detect(&cli.terminal, /* no_color */ false);
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {
@@ -86,6 +91,7 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
         code = run_command(&cli);
         jobq__json_end(cli.json);
     }
+
     code = flush_output(&cli, code);
     if (cli.owns_queue)
         jobq_queue_free(cli.queue);

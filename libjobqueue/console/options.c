@@ -462,15 +462,17 @@ bool jobq__option_needs_value(const jobq__option_view *view)
 
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view)
 {
-    if (!*view->placeholder && view->range && strstr(view->range, "auto"))
+    const bool is_flag = !jobq__option_needs_value(view);
+
+    if (is_flag && view->range && strstr(view->range, "auto"))
         return view->range;
-    if (!*view->placeholder)
-        return view->default_value && strcmp(view->default_value, "true") == 0
-                   ? jobq__cli_format(cli, "default true; turn it off with --%s=false", view->name)
-                   : NULL;
-    return view->default_value
-               ? jobq__cli_format(cli, "default %s; %s", view->default_value, view->range)
-               : view->range;
+    if (is_flag && view->default_value && strcmp(view->default_value, "true") == 0)
+        return jobq__cli_format(cli, "default true; turn it off with --%s=false", view->name);
+    if (is_flag)
+        return NULL;
+    if (view->default_value)
+        return jobq__cli_format(cli, "default %s; %s", view->default_value, view->range);
+    return view->range;
 }
 
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value)

@@ -128,8 +128,8 @@ static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
                              bool *consumed_next_out)
 {
     const char *equals = strchr(arg, '='), *value;
-    char name[sizeof(((jobq__option_view *)0)->name)];
     jobq__option_view view;
+    char name[sizeof(view.name)];
     size_t n = equals ? (size_t)(equals - arg) : strlen(arg);
 
     if (n >= sizeof(name))
@@ -138,6 +138,7 @@ static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
     name[n] = '\0';
     if (!jobq__option_find(cli, cli->command, resolve_option_alias(cli, name), &view))
         return reject_option(cli, name);
+
     value = equals ? equals + 1 : NULL;
     if (!value && jobq__option_needs_value(&view)) {
         if (!next || (strncmp(next, "--", 2) == 0))

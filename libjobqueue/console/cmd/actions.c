@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The cancel, retry, forget and move commands, which select jobs by id or by filter. Skipped
- * and unknown jobs are reported and result in exit code 1.
+ * The cancel, retry, forget and move commands. Each selects jobs by id or by filter, and they share
+ * run_action: it opens the store, asks for confirmation if needed, lets the library apply the
+ * action, and prints totals such as "3 retried, 1 skipped". Skipped and unknown jobs result in exit
+ * code 1.
+ *
+ * An erasure is "forget --state=any" with a tag, argument, group or search. It deletes all that is
+ * stored about a person's jobs.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/flow.h>
@@ -15,32 +20,35 @@
 #include "core/workers.h"
 #include "util/str.h"
 
+/* What distinguishes the commands: the action, and the words for it. */
 typedef struct {
     jobq_action_kind kind;
     const char *done_label; /* summary label and JSON key, such as "retried" */
     const char *progress_label;
     const char *question; /* followed by the number of jobs */
-} verb;
+} action_command;
 
-static const verb cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
-                            "Cancel, and run the undos and failure hooks of,"};
-static const verb retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
-static const verb forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting", "Permanently delete"};
-static const verb move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
+static const action_command cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
+                                      "Cancel, and run the undos and failure hooks of,"};
+static const action_command retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
+static const action_command forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting",
+                                      "Permanently delete"};
+static const action_command move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
 
 /* Ids for which there was nothing to do. */
 typedef struct {
     int64_t jobs, flows;
 } unknown_ids;
 
-static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progress progress)
+static int apply(jobq__cli *cli, const action_command *command, jobq_action *action,
+                 jobq__progress progress)
 {
     int rc;
 
     action->progress = jobq__progress_show;
     action->user_data = &progress;
     /* A cleanup by age also deletes what has expired, in case no worker does. */
-    if (v == &forget && cli->parsed.has_min_age)
+    if (command == &forget && cli->parsed.has_min_age)
         rc = jobq_queue_prune(cli->queue, &cli->parsed.filter, action);
     else
         rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, action);
@@ -50,34 +58,38 @@ static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progr
     return rc < 0 && rc != JOBQ_EINCOMPLETE ? jobq__cli_fail(cli) : 0;
 }
 
-static bool selects_only_dead(const verb *v, const jobq_filter *filter)
+static bool selects_only_dead(const action_command *command, const jobq_filter *filter)
 {
-    return filter->state ? strcmp(filter->state, "dead") == 0 : v != &cancel && v != &move;
+    if (filter->state)
+        return strcmp(filter->state, "dead") == 0;
+    return command == &retry || command == &forget;
 }
 
 /* On a terminal, a dry run provides the total for the progress bar and the confirmation. */
-static int apply_to_filter(jobq__cli *cli, const verb *v, jobq_action *action)
+static int apply_to_filter(jobq__cli *cli, const action_command *command, jobq_action *action)
 {
-    const bool asks =
-        !cli->parsed.force && !action->dry_run && !selects_only_dead(v, &cli->parsed.filter);
-    int code = asks && v == &forget
-                   ? jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs")
-                   : 0;
+    const bool needs_confirmation =
+        !cli->parsed.force && !action->dry_run && !selects_only_dead(command, &cli->parsed.filter);
+    int code = 0;
 
+    if (needs_confirmation && command == &forget)
+        code = jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs");
     if (code == 0 && cli->terminal.tty_err && !action->dry_run) {
         action->dry_run = true;
-        code = apply(cli, v, action, jobq__cli_progress(cli, "counting", 0));
+        code = apply(cli, command, action, jobq__cli_progress(cli, "counting", 0));
         action->dry_run = false;
     }
     if (code)
         return code;
-    if (asks && action->affected && isatty(STDIN_FILENO) == 1 &&
-        !jobq__cli_confirm("%s %lld job%s?", v->question, (long long)action->affected,
+
+    if (needs_confirmation && action->affected && isatty(STDIN_FILENO) == 1 &&
+        !jobq__cli_confirm("%s %lld job%s?", command->question, (long long)action->affected,
                            jobq__plural(action->affected))) {
-        jobq__cli_notice(cli, "nothing was %s", v->done_label);
+        jobq__cli_notice(cli, "nothing was %s", command->done_label);
         return JOBQ__EXIT_FAILED;
     }
-    return apply(cli, v, action, jobq__cli_progress(cli, v->progress_label, action->affected));
+    return apply(cli, command, action,
+                 jobq__cli_progress(cli, command->progress_label, action->affected));
 }
 
 /* The library reports a job that is only in the history as unknown. */
@@ -126,7 +138,7 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
     return 0;
 }
 
-static int apply_to_selection(jobq__cli *cli, const verb *v, jobq_action *action,
+static int apply_to_selection(jobq__cli *cli, const action_command *command, jobq_action *action,
                               unknown_ids *unknown)
 {
     if (cli->parsed.assignments.count > 0) {
@@ -134,16 +146,16 @@ static int apply_to_selection(jobq__cli *cli, const verb *v, jobq_action *action
         return jobq__cmd_retry_edited(cli);
     }
     return cli->parsed.args.count ? apply_to_ids(cli, action, unknown)
-                                  : apply_to_filter(cli, v, action);
+                                  : apply_to_filter(cli, command, action);
 }
 
-/* "3 retried, 1 skipped, 1 unknown". An id that has a result has had its own message. */
-static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *action,
+/* "3 retried, 1 skipped, 1 unknown". Skipped ids have already been explained one by one. */
+static void print_totals(jobq__cli *cli, const action_command *command, const jobq_action *action,
                          unknown_ids unknown)
 {
     const char *tense = action->dry_run ? "would be " : "";
 
-    printf("%lld %s%s", (long long)action->affected, tense, v->done_label);
+    printf("%lld %s%s", (long long)action->affected, tense, command->done_label);
     if (action->skipped)
         printf(", %lld %sskipped", (long long)action->skipped, tense);
     if (action->skipped && !action->results)
@@ -156,7 +168,7 @@ static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *actio
     putchar('\n');
 }
 
-/* The move has succeeded, so a failure to read this is not reported. */
+/* Warns if the moved jobs will not run. The move has succeeded, so errors are ignored here. */
 static void note_idle_target(jobq__cli *cli, const char *to)
 {
     int64_t stats[JOBQ_STATS];
@@ -172,10 +184,10 @@ static void note_idle_target(jobq__cli *cli, const char *to)
     jobq_workers_free(workers);
 }
 
-static int run_action(jobq__cli *cli, const verb *v)
+static int run_action(jobq__cli *cli, const action_command *command)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    jobq_action action = {.kind = v->kind,
+    jobq_action action = {.kind = command->kind,
                           .step = parsed->step,
                           .to = parsed->to,
                           .all = parsed->all || parsed->has_filter,
@@ -186,18 +198,22 @@ static int run_action(jobq__cli *cli, const verb *v)
     unknown_ids unknown = {0};
     int code = jobq__cli_open(cli);
 
-    if (code || (code = apply_to_selection(cli, v, &action, &unknown)) != 0)
+    if (code == 0)
+        code = apply_to_selection(cli, command, &action, &unknown);
+    if (code)
         return code;
+
     if (action.to && action.affected)
         note_idle_target(cli, action.to);
     if (jobq__cli_prints_text(cli))
-        print_totals(cli, v, &action, unknown);
-    jobq__json_int(cli->json, v->done_label, action.affected);
+        print_totals(cli, command, &action, unknown);
+    jobq__json_int(cli->json, command->done_label, action.affected);
     jobq__json_int(cli->json, "skipped", action.skipped);
     if (action.skipped && !action.results)
         jobq__json_string(cli->json, "skip_reason", action.skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action.dry_run);
+
     if (action.skipped || unknown.jobs || unknown.flows || cli->store_missing)
         return JOBQ__EXIT_FAILED;
     /* A script repeats an erasure until it succeeds, so it fails only if something stays. */
@@ -205,7 +221,8 @@ static int run_action(jobq__cli *cli, const verb *v)
                                                                                 : JOBQ__EXIT_FAILED;
 }
 
-/* After a bad release, most of its jobs are often not dead yet. */
+/* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
+ * user is told how to run those too. */
 static void note_retrying_jobs(jobq__cli *cli)
 {
     jobq_action count = {
@@ -235,7 +252,8 @@ int jobq__cmd_retry(jobq__cli *cli)
     return code;
 }
 
-/* Only the application's own queue handle has its eraser. Returns an exit code. */
+/* An application can register a callback that deletes its own records of erased jobs. Only its own
+ * queue handle has that callback. Returns an exit code. */
 static int load_application(jobq__cli *cli)
 {
     jobq_console *binding = &cli->binding;
@@ -249,15 +267,17 @@ static int load_application(jobq__cli *cli)
 
 int jobq__cmd_forget(jobq__cli *cli)
 {
-    const jobq_filter *f = &cli->parsed.filter;
+    const jobq_filter *filter = &cli->parsed.filter;
     const int code = cli->parsed.source ? load_application(cli) : 0;
 
     if (code)
         return code;
+
     /* Someone who erases a person's jobs must not believe that they are all gone. */
-    if (!f->state && !f->reason && (f->tag || f->arg || f->group || f->search))
+    if (!filter->state && !filter->reason &&
+        (filter->tag || filter->arg || filter->group || filter->search))
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
-    else if ((f->arg || f->search) && jobq__cli_prints_text(cli))
+    else if ((filter->arg || filter->search) && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return run_action(cli, &forget);
 }
@@ -290,6 +310,7 @@ static int cancel_by_id(jobq__cli *cli)
 
     if (code)
         return code;
+
     for (size_t i = 0; i < args->count; i++) {
         const char *id = args->items[i], *label = jobq__cli_sanitize(cli, id);
         const int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);

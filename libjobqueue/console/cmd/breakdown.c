@@ -10,7 +10,7 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 
-enum { MAX_JOBS = 100000, MAX_VALUES = 10 };
+enum { MAX_JOBS = 100000, MAX_VALUES = 10, MIN_PERCENT = 2 };
 
 static void add_row(jobq__table *t, jobq__cli *cli, const jobq_breakdown_value *value,
                     int64_t total)
@@ -28,7 +28,7 @@ static void add_row(jobq__table *t, jobq__cli *cli, const jobq_breakdown_value *
 /* Arguments and tags have many values, most of which say nothing about the list. */
 static bool is_rare_label(const jobq_breakdown_value *value, int64_t total)
 {
-    return (value->jobs == 1 || value->jobs * 50 < total) &&
+    return (value->jobs == 1 || 100 * value->jobs < MIN_PERCENT * total) &&
            (strcmp(value->field, "arg") == 0 || strcmp(value->field, "tag") == 0);
 }
 

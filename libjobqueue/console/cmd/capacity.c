@@ -27,10 +27,16 @@ int jobq__cmd_capacity(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
-    if ((limit ? jobq_queue_set_capacity(cli->queue, queue, strlen(queue), capacity)
-               : jobq_queue_stats(cli->queue, queue, strlen(queue), stats)) < 0)
-        return jobq__cli_fail(cli);
-    capacity = limit ? capacity : stats[JOBQ_STAT_CAPACITY];
+
+    if (limit) {
+        if (jobq_queue_set_capacity(cli->queue, queue, strlen(queue), capacity) < 0)
+            return jobq__cli_fail(cli);
+    } else {
+        if (jobq_queue_stats(cli->queue, queue, strlen(queue), stats) < 0)
+            return jobq__cli_fail(cli);
+        capacity = stats[JOBQ_STAT_CAPACITY];
+    }
+
     jobq__json_string(cli->json, "queue", queue);
     jobq__json_limit(cli->json, "capacity", capacity);
     if (jobq__cli_prints_text(cli) && capacity)

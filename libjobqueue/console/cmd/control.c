@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The pause, resume, restart, stop, signal and clear commands. They return once the store is
- * updated, without waiting for workers to react.
+ * updated, without waiting for workers to react. A selector (--name, --tag, --arg or --group)
+ * restricts a pause to some of a queue's jobs.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -103,8 +104,9 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause, jobq__arg
         print_pause(cli, queue, pause);
     if (pause && !cli->parsed.all)
         jobq__selector_warn_unmatched(cli, &queue, 1);
-    rc = jobq__arg_list_add(cli, changed, queue);
-    return rc || pause ? rc : print_remaining_pauses(cli, queue);
+    if (jobq__arg_list_add(cli, changed, queue) != 0)
+        return JOBQ__EXIT_FAILED;
+    return pause ? 0 : print_remaining_pauses(cli, queue);
 }
 
 static void write_pause(jobq__cli *cli, bool pause)
@@ -117,14 +119,16 @@ static void write_pause(jobq__cli *cli, bool pause)
 static int change_worker_pause(jobq__cli *cli, bool pause)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    int rc;
+    int code, rc;
 
     if (parsed->all || parsed->args.count || jobq__selector_label(cli, parsed->selector))
         return jobq__cli_usage(cli,
                                "--worker applies to all of a worker's jobs, so it takes no queue, "
                                "--all, --name, --tag, --arg or --group");
-    if ((rc = jobq__cli_open(cli)) != 0)
-        return rc;
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+
     rc = pause ? jobq_queue_pause_worker(cli->queue, parsed->worker, parsed->ttl_ms,
                                          jobq__cli_attribution(cli))
                : jobq_queue_resume_worker(cli->queue, parsed->worker);
@@ -167,8 +171,9 @@ static int change_pauses(jobq__cli *cli, bool pause)
         code = expand_all(cli, &queues);
     if (code)
         return code;
+
     /* Each queue is changed, or reported, even if an earlier one stays paused. */
-    for (size_t i = 0; i < queues.count && code <= JOBQ__EXIT_FAILED; i++) {
+    for (size_t i = 0; i < queues.count && code != JOBQ__EXIT_USAGE; i++) {
         const int result = change_pause(cli, queues.items[i], pause, &changed);
 
         code = result ? result : code;
@@ -209,16 +214,20 @@ int jobq__cmd_restart(jobq__cli *cli)
 
     if (code)
         return code;
-    code = cli->parsed.queues.count ? 0 : restart_selected(cli, NULL);
+
+    if (cli->parsed.queues.count == 0)
+        code = restart_selected(cli, /* queue */ NULL);
     /* A queue without workers does not keep those of the other queues from restarting. */
-    for (size_t i = 0; i < cli->parsed.queues.count && code <= JOBQ__EXIT_FAILED; i++) {
+    for (size_t i = 0; i < cli->parsed.queues.count && code != JOBQ__EXIT_USAGE; i++) {
         const int result = restart_selected(cli, cli->parsed.queues.items[i]);
 
         code = result ? result : code;
     }
     if (code)
         return code;
-    if ((generation = jobq_queue_restart_mark(cli->queue).generation) < 0)
+
+    generation = jobq_queue_restart_mark(cli->queue).generation;
+    if (generation < 0)
         return jobq__cli_fail(cli);
     jobq__json_int(cli->json, "generation", generation);
     if (jobq__cli_prints_text(cli))
@@ -236,7 +245,9 @@ int jobq__cmd_stop(jobq__cli *cli)
 
     if (code)
         return code;
-    if ((count = jobq_queue_stop_worker(cli->queue, cli->parsed.args.items[0])) < 0)
+
+    count = jobq_queue_stop_worker(cli->queue, cli->parsed.args.items[0]);
+    if (count < 0)
         return jobq__cli_fail(cli);
     jobq__json_int(cli->json, "stopping", count);
     if (jobq__cli_prints_text(cli))
@@ -252,25 +263,27 @@ static int send_signal(jobq__cli *cli, jobq_writer *writer)
     const jobq__arg_list *args = &cli->parsed.args;
     const char *json = args->count > 2 ? args->items[2] : "null";
     jobq_step_value value = {.format = JOBQ_FORMAT_MSGPACK};
-    int code;
+    int code, result;
 
     if (jobq_payload_from_json(writer, json, strlen(json)) < 0 ||
         jobq_writer_finish(writer, &value.body, &value.n) < 0)
         return jobq__cli_usage(cli, "the signal's value: %s",
                                jobq_error_message(jobq_error_last()));
-    if ((code = jobq__cli_open(cli)) != 0)
+    code = jobq__cli_open(cli);
+    if (code)
         return code;
-    code = jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
-                             cli->parsed.signal_key);
-    if (code < 0)
+
+    result = jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
+                               cli->parsed.signal_key);
+    if (result < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_text(cli))
         printf("%s: signal \"%s\" %s\n", jobq__cli_sanitize(cli, args->items[0]),
                jobq__cli_sanitize(cli, args->items[1]),
-               code == JOBQ_SIGNAL_JOB_ENDED ? "came after the job had ended" : "sent");
+               result == JOBQ_SIGNAL_JOB_ENDED ? "came after the job had ended" : "sent");
     jobq__json_string(cli->json, "id", args->items[0]);
     jobq__json_string(cli->json, "signal", args->items[1]);
-    jobq__json_bool(cli->json, "ok", code != JOBQ_SIGNAL_JOB_ENDED);
+    jobq__json_bool(cli->json, "ok", result != JOBQ_SIGNAL_JOB_ENDED);
     return JOBQ__EXIT_OK;
 }
 

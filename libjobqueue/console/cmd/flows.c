@@ -23,17 +23,17 @@ static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t cou
 
     jobq__table_begin(&t, cli, "ID", "KIND", "STATE", ">PENDING", ">DONE", ">FAILED", ">SKIPPED",
                       "CREATED", "QUEUE", "NAME", (char *)NULL);
-    for (const jobq_flow_status *s = list; s < list + count; s++) {
-        jobq__table_add(&t, jobq__cli_sanitize(cli, s->id));
-        jobq__table_add(&t, jobq_flow_kind_name(s->kind));
-        jobq__table_add(&t, jobq_flow_state_name(s->state));
-        jobq__table_add_int(&t, s->pending);
-        jobq__table_add_int(&t, s->done);
-        jobq__table_add_int(&t, s->failed);
-        jobq__table_add_int(&t, s->skipped);
-        jobq__table_add(&t, jobq__cli_time(cli, s->created_at_ms));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, s->queue));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, jobq_display_name(s->name)));
+    for (const jobq_flow_status *flow = list; flow < list + count; flow++) {
+        jobq__table_add(&t, jobq__cli_sanitize(cli, flow->id));
+        jobq__table_add(&t, jobq_flow_kind_name(flow->kind));
+        jobq__table_add(&t, jobq_flow_state_name(flow->state));
+        jobq__table_add_int(&t, flow->pending);
+        jobq__table_add_int(&t, flow->done);
+        jobq__table_add_int(&t, flow->failed);
+        jobq__table_add_int(&t, flow->skipped);
+        jobq__table_add(&t, jobq__cli_time(cli, flow->created_at_ms));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, flow->queue));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, jobq_display_name(flow->name)));
     }
     jobq__table_end(&t);
 }
@@ -47,8 +47,11 @@ int jobq__cmd_flows(jobq__cli *cli)
     int count;
     const int code = jobq__cli_open(cli);
 
-    if (code || !list)
-        return code ? code : jobq__cli_out_of_memory(cli);
+    if (code)
+        return code;
+    if (!list)
+        return jobq__cli_out_of_memory(cli);
+
     count = jobq_queue_flows(cli->queue, parsed->args.count ? parsed->args.items[0] : NULL,
                              parsed->after, limit, list);
     if (count < 0)
@@ -77,13 +80,14 @@ int jobq__cmd_flows(jobq__cli *cli)
 
 static void print_members(jobq__cli *cli, const jobq_flow_members *members)
 {
-    const jobq_flow_member *m;
+    const jobq_flow_member *member;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "KEY", "STATE", "ID", "QUEUE", "NAME", "ERROR", (char *)NULL);
-    for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
-        const char *const cells[] = {m->key,   jobq__state_label(m->state), m->job_id,
-                                     m->queue, jobq_display_name(m->name),  m->error};
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        const char *const cells[] = {
+            member->key,   jobq__state_label(member->state), member->job_id,
+            member->queue, jobq_display_name(member->name),  member->error};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(cells); k++)
             jobq__table_add(&t, cells[k] ? jobq__cli_sanitize(cli, cells[k]) : "-");
@@ -133,8 +137,10 @@ int jobq__flow_list_members(jobq__cli *cli)
     if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
         return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
                                jobq__cli_sanitize(cli, parsed->after));
-    if ((code = jobq__cli_open(cli)) != 0)
+    code = jobq__cli_open(cli);
+    if (code)
         return code;
+
     id = parsed->args.items[0];
     rc = jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->filter.state, after, limit,
                                  &members);
@@ -150,35 +156,35 @@ int jobq__flow_list_members(jobq__cli *cli)
 
 /* ---- show, wait ------------------------------------------------------------------------------ */
 
-static void print_failure(jobq__cli *cli, const jobq_flow_status *s)
+static void print_failure(jobq__cli *cli, const jobq_flow_status *flow)
 {
-    printf("%-10s %s", "failed job", jobq__cli_sanitize(cli, s->failed_job_id));
-    printf(" (member %s", jobq__cli_sanitize(cli, s->failed_key));
-    if (s->failed_name[0])
-        printf(", %s", jobq__cli_sanitize(cli, jobq_display_name(s->failed_name)));
-    printf(")\n%-10s %s\n", "error", jobq__cli_sanitize(cli, s->failed_error));
+    printf("%-10s %s", "failed job", jobq__cli_sanitize(cli, flow->failed_job_id));
+    printf(" (member %s", jobq__cli_sanitize(cli, flow->failed_key));
+    if (flow->failed_name[0])
+        printf(", %s", jobq__cli_sanitize(cli, jobq_display_name(flow->failed_name)));
+    printf(")\n%-10s %s\n", "error", jobq__cli_sanitize(cli, flow->failed_error));
 }
 
-static void print_status(jobq__cli *cli, const jobq_flow_status *s)
+static void print_status(jobq__cli *cli, const jobq_flow_status *flow)
 {
-    jobq_flow_fields(s, JOBQ__JSON_FIELDS(cli->json));
+    jobq_flow_fields(flow, JOBQ__JSON_FIELDS(cli->json));
     if (!jobq__cli_prints_text(cli))
         return;
-    printf("%-10s %s\n", "id", jobq__cli_sanitize(cli, s->id));
-    printf("%-10s %s\n", "kind", jobq_flow_kind_name(s->kind));
-    printf("%-10s %s\n", "name", jobq__cli_sanitize(cli, jobq_display_name(s->name)));
-    printf("%-10s %s\n", "queue", jobq__cli_sanitize(cli, s->queue));
-    printf("%-10s %s\n", "state", jobq_flow_state_name(s->state));
+    printf("%-10s %s\n", "id", jobq__cli_sanitize(cli, flow->id));
+    printf("%-10s %s\n", "kind", jobq_flow_kind_name(flow->kind));
+    printf("%-10s %s\n", "name", jobq__cli_sanitize(cli, jobq_display_name(flow->name)));
+    printf("%-10s %s\n", "queue", jobq__cli_sanitize(cli, flow->queue));
+    printf("%-10s %s\n", "state", jobq_flow_state_name(flow->state));
     printf("%-10s %" PRId64 " (%" PRId64 " pending, %" PRId64 " done, %" PRId64 " failed, %" PRId64
            " skipped)\n",
-           "members", s->total, s->pending, s->done, s->failed, s->skipped);
-    if (s->dead > 0)
-        printf("%-10s %" PRId64 "\n", "dead jobs", s->dead);
-    if (s->failed_job_id[0])
-        print_failure(cli, s);
-    printf("%-10s %s\n", "created", jobq__cli_time(cli, s->created_at_ms));
-    if (s->finished_at_ms > 0)
-        printf("%-10s %s\n", "finished", jobq__cli_time(cli, s->finished_at_ms));
+           "members", flow->total, flow->pending, flow->done, flow->failed, flow->skipped);
+    if (flow->dead > 0)
+        printf("%-10s %" PRId64 "\n", "dead jobs", flow->dead);
+    if (flow->failed_job_id[0])
+        print_failure(cli, flow);
+    printf("%-10s %s\n", "created", jobq__cli_time(cli, flow->created_at_ms));
+    if (flow->finished_at_ms > 0)
+        printf("%-10s %s\n", "finished", jobq__cli_time(cli, flow->finished_at_ms));
 }
 
 int jobq__flow_show(jobq__cli *cli, const char *id)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the commands "show" and "wait" do if they are given the id of a flow.
+ * What the commands "show", "wait" and "jobs" do if they are given the id of a flow, that is,
+ * of a chain, batch or graph of jobs.
  */
 #ifndef JOBQ_CONSOLE_CMD_FLOWS_H
 #define JOBQ_CONSOLE_CMD_FLOWS_H
@@ -10,7 +11,7 @@
 /* The store must be open. Both return the exit code. */
 int jobq__flow_show(jobq__cli *cli, const char *id);
 int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms);
-/* Implements "jobs" for the id of a flow. */
-int jobq__flow_list_members(jobq__cli *cli); /* of the flow in the first argument */
+/* Implements "jobs" for the flow in the first argument. */
+int jobq__flow_list_members(jobq__cli *cli);
 
 #endif

@@ -113,46 +113,48 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
     static const char *const titles[] = {[JOBQ__SECTION_COMMON] = "Options",
                                          [JOBQ__SECTION_ADVANCED] = "Advanced options",
                                          [JOBQ__SECTION_GLOBAL] = "Global options"};
-    jobq__option_view o;
+    jobq__option_view option;
     bool printed_title = false;
     const char *value_help;
     char syntax[96];
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
-        if (o.section != section || (cli->binding.ready_worker && strcmp(o.name, "dsn") == 0))
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++) {
+        if (option.section != section ||
+            (cli->binding.ready_worker && strcmp(option.name, "dsn") == 0))
             continue;
         if (!printed_title)
             printf("\n%s:\n", titles[section]);
         printed_title = true;
-        snprintf(syntax, sizeof(syntax), "--%s%s%s", o.name,
-                 jobq__option_needs_value(&o) ? "=" : "", o.placeholder);
-        printf("  %-28s %s\n", syntax, o.description);
-        if ((value_help = jobq__option_value_help(cli, &o)))
+        snprintf(syntax, sizeof(syntax), "--%s%s%s", option.name,
+                 jobq__option_needs_value(&option) ? "=" : "", option.placeholder);
+        printf("  %-28s %s\n", syntax, option.description);
+        value_help = jobq__option_value_help(cli, &option);
+        if (value_help)
             printf("  %-28s   %s\n", "", value_help);
     }
 }
 
 static bool takes_duration(const jobq__cli *cli, const jobq__command *command)
 {
-    jobq__option_view o;
+    jobq__option_view option;
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++)
-        if (strcmp(o.placeholder, "DURATION") == 0)
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++)
+        if (strcmp(option.placeholder, "DURATION") == 0)
             return true;
     return false;
 }
 
 static void print_commands(jobq__cli *cli)
 {
-    const jobq__command *c;
+    const jobq__command *command;
 
     printf("Usage: %s COMMAND [OPTION...] [ARGUMENT...]\n", cli->program);
     for (jobq__topic topic = 0; topic < JOBQ__TOPICS; topic++) {
         printf("\n%s:\n", jobq__topic_title(topic));
-        for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-            if (c->topic == topic)
-                printf("  %-10s %s\n%15s$ %s\n", c->name, c->summary, "",
-                       jobq__command_example(cli, c));
+        for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++)
+            if (command->topic == topic)
+                printf("  %-10s %s\n%15s$ %s\n", command->name, command->summary, "",
+                       jobq__command_example(cli, command));
     }
     print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
     printf("\nRun \"%s help COMMAND\" for details. Laravel's names, such as queue:work and "
@@ -160,21 +162,21 @@ static void print_commands(jobq__cli *cli)
            cli->program);
 }
 
-static void print_command(jobq__cli *cli, const jobq__command *c)
+static void print_command(jobq__cli *cli, const jobq__command *command)
 {
-    printf("Usage: %s %s [OPTION...]%s%s\n\n%s: %s.\n", cli->program, c->name,
-           *c->arguments ? " " : "", c->arguments, c->name, c->summary);
-    if (c->details)
-        puts(c->details);
-    if (takes_duration(cli, c))
+    printf("Usage: %s %s [OPTION...]%s%s\n\n%s: %s.\n", cli->program, command->name,
+           *command->arguments ? " " : "", command->arguments, command->name, command->summary);
+    if (command->details)
+        puts(command->details);
+    if (takes_duration(cli, command))
         puts("A DURATION is a number of seconds, or has units: 90s, 15m, 1h30m, 2d.");
-    printf("\nExample:\n  $ %s\n", jobq__command_example(cli, c));
-    print_options(cli, c, JOBQ__SECTION_COMMON);
-    print_options(cli, c, JOBQ__SECTION_ADVANCED);
-    print_options(cli, c, JOBQ__SECTION_GLOBAL);
+    printf("\nExample:\n  $ %s\n", jobq__command_example(cli, command));
+    print_options(cli, command, JOBQ__SECTION_COMMON);
+    print_options(cli, command, JOBQ__SECTION_ADVANCED);
+    print_options(cli, command, JOBQ__SECTION_GLOBAL);
     printf("\nExit codes: %s. All commands exit with 1 if the store is unreachable and 2 for "
            "invalid usage or configuration.\n",
-           c->exit_codes ? c->exit_codes : "0 success");
+           command->exit_codes ? command->exit_codes : "0 success");
 }
 
 static int show_subject(jobq__cli *cli, const char *name)

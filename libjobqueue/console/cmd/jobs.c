@@ -45,7 +45,7 @@ static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
                                                      : jobq__job_error_summary(cli, info);
 }
 
-/* The columns depend on the state, or are those for several states. */
+/* Which of a job's times the table shows depends on the state that is listed. */
 enum { SEVERAL_STATES = JOBQ_STATES };
 static const struct {
     const char *title;
@@ -60,9 +60,9 @@ static const struct {
 
 typedef struct {
     jobq__table table;
-    int layout;
-    jobq_workers *workers; /* loaded for the first running job */
-    bool may_have_prefetched;
+    int layout;               /* the jobq_state of all listed jobs, or SEVERAL_STATES */
+    jobq_workers *workers;    /* loaded for the first running job */
+    bool may_have_prefetched; /* a job is reserved, but not known to have started */
 } job_table;
 
 static void begin_table(job_table *t, jobq__cli *cli, int layout)
@@ -188,12 +188,14 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     const jobq_info *job;
     jobq_scan_result result;
     jobq_scan *scan;
-    int rc = jobq__cli_open(cli);
+    const int code = jobq__cli_open(cli);
+    int rc;
 
-    if (rc)
-        return rc;
+    if (code)
+        return code;
     if (parsed->breakdown)
         return count_jobs(cli, empty_notice, empty_code);
+
     if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
         return jobq__cli_fail(cli);
     job = jobq_scan_next(scan);
@@ -204,6 +206,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
         jobq__json_string(cli->json, "next", *result.next ? result.next : NULL);
     if (rc < 0)
         return jobq__cli_fail(cli);
+
     if (*result.next && !parsed->json)
         jobq__cli_notice(cli, "--breakdown groups these jobs; for the next page, use --after=%s",
                          result.next);
@@ -304,17 +307,23 @@ static int fail_to_find(jobq__cli *cli)
 int jobq__cmd_show(jobq__cli *cli)
 {
     jobq_info *info;
-    int code = jobq__cli_open(cli);
+    int rc, code = jobq__cli_open(cli);
     const char *id = cli->parsed.args.items[0];
 
     if (code)
         return code;
+
     if (jobq_id_is_flow(id, strlen(id)))
         return jobq__flow_show(cli, id);
-    /* A summary has no payload to export. */
-    if ((cli->parsed.raw ? jobq_queue_find(cli->queue, id, strlen(id), &info)
-                         : jobq_queue_find_recent(cli->queue, id, strlen(id), &info)) < 0)
+
+    /* jobq_queue_find_recent also searches the history of done jobs, which has no payloads. */
+    if (cli->parsed.raw)
+        rc = jobq_queue_find(cli->queue, id, strlen(id), &info);
+    else
+        rc = jobq_queue_find_recent(cli->queue, id, strlen(id), &info);
+    if (rc < 0)
         return fail_to_find(cli);
+
     if (cli->parsed.raw && cli->parsed.json) {
         code = export_job(cli, id, info);
     } else if (cli->parsed.raw && !cli->terminal.tty_out) {

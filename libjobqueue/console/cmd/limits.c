@@ -59,6 +59,7 @@ static int change_limit(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
+
     jobs.name = cli->parsed.selector.name; /* which is now the full name */
     if (cli->parsed.remove)
         return remove_limit(cli, queue, jobs);
@@ -78,6 +79,13 @@ static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
     if (limit == 0 || used < 0)
         return jobq__cli_limit(cli, limit);
     return jobq__cli_format(cli, "%lld of %lld", (long long)used, (long long)limit);
+}
+
+static const char *format_ordered(const jobq_limit *limit)
+{
+    if (limit->ordered < 0) /* not set */
+        return "-";
+    return limit->ordered ? "yes" : "no";
 }
 
 static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_limits *pauses)
@@ -101,7 +109,7 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
         jobq__table_add(
             &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");
         jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
-        jobq__table_add(&t, limit->ordered < 0 ? "-" : limit->ordered ? "yes" : "no");
+        jobq__table_add(&t, format_ordered(limit));
         jobq__table_add(&t, jobq__attribution_label(cli, limit->attribution));
         jobq__json_open(cli->json, NULL, '{');
         jobq_limit_fields(limit, JOBQ__JSON_FIELDS(cli->json));
@@ -121,6 +129,7 @@ static int list_limits(jobq__cli *cli)
 
     if (code)
         return code;
+
     if (jobq_queue_limits(cli->queue, queue, n, &limits) < 0 ||
         jobq_queue_pauses(cli->queue, queue, n, &pauses) < 0)
         code = jobq__cli_fail(cli);

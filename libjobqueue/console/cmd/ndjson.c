@@ -14,7 +14,7 @@
 #include "util/str.h"
 
 typedef struct {
-    jobq_message *m;
+    jobq_message *message;
     jobq_reader reader;
     bool has_name, has_payload, has_format;
     char *raw; /* encoded body, or NULL */
@@ -42,12 +42,12 @@ static int read_name(line_parser *parser, const jobq_token *value)
     parser->has_name = true;
     if (value->kind != JOBQ_STR)
         return malformed("\"name\" must be a string");
-    return jobq_message_set_name(parser->m, value->as.text.p, value->as.text.n);
+    return jobq_message_set_name(parser->message, value->as.text.p, value->as.text.n);
 }
 
 static int read_payload(line_parser *parser, const jobq_token *value)
 {
-    jobq_writer *writer = jobq_message_payload(parser->m);
+    jobq_writer *writer = jobq_message_payload(parser->message);
 
     parser->has_payload = true;
     return writer ? jobq__reader_copy(&parser->reader, value, writer) : JOBQ_ENOMEM;
@@ -70,7 +70,8 @@ static int read_format(line_parser *parser, const jobq_token *value)
     return parser->has_format ? 0 : malformed("\"format\" must be \"msgpack\" or \"json\"");
 }
 
-/* The text of a key stays valid until the next key is read. */
+/* Returns a positive number, 0 at the end of the input, or an error code. The text of a key stays
+ * valid until the next key is read. */
 static int read_entry(line_parser *parser, jobq_token *key, jobq_token *value)
 {
     const int rc = jobq_reader_next(&parser->reader, key);
@@ -85,12 +86,13 @@ static int read_context(line_parser *parser, const jobq_token *map)
     int rc = map->kind == JOBQ_MAP ? 0 : malformed(expected);
 
     for (size_t i = 0; rc == 0 && i < map->as.count; i++) {
-        if ((rc = read_entry(parser, &key, &value)) < 0)
+        rc = read_entry(parser, &key, &value);
+        if (rc < 0)
             return rc;
         if (key.kind != JOBQ_STR || value.kind != JOBQ_STR)
             return malformed(expected);
-        rc = jobq_message_add_context(parser->m, key.as.text.p, key.as.text.n, value.as.text.p,
-                                      value.as.text.n);
+        rc = jobq_message_add_context(parser->message, key.as.text.p, key.as.text.n,
+                                      value.as.text.p, value.as.text.n);
     }
     return rc;
 }
@@ -102,15 +104,18 @@ static int read_guard(line_parser *parser, const jobq_token *value)
     size_t n;
     int rc = writer ? jobq__reader_copy(&parser->reader, value, writer) : JOBQ_ENOMEM;
 
-    if (rc == 0 && value->kind != JOBQ_NIL && (rc = jobq_writer_finish(writer, &encoded, &n)) == 0)
-        rc = jobq_message_set_guard(parser->m, JOBQ_FORMAT_MSGPACK, encoded, n);
+    if (rc == 0 && value->kind != JOBQ_NIL) {
+        rc = jobq_writer_finish(writer, &encoded, &n);
+        if (rc == 0)
+            rc = jobq_message_set_guard(parser->message, JOBQ_FORMAT_MSGPACK, encoded, n);
+    }
     jobq_writer_free(writer);
     return rc;
 }
 
 static int read_option(line_parser *parser, const char *name, const jobq_token *value)
 {
-    jobq_conf *conf = jobq_message_options(parser->m);
+    jobq_conf *conf = jobq_message_options(parser->message);
     const char *expected;
     jobq_token element;
     int rc;
@@ -171,23 +176,24 @@ static int read_object(line_parser *parser)
     }
     if (rc < 0)
         return rc;
+
     if (!parser->has_name)
         return malformed("\"name\" is missing");
     if (!parser->raw)
         return parser->has_format ? malformed("\"format\" requires \"raw\"") : 0;
     if (parser->has_payload)
         return malformed("\"raw\" cannot be combined with \"payload\"");
-    return jobq_message_set_body(parser->m, parser->format, parser->raw, parser->raw_n);
+    return jobq_message_set_body(parser->message, parser->format, parser->raw, parser->raw_n);
 }
 
-int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *m)
+int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *message)
 {
-    line_parser parser = {.m = m};
-    int rc = defaults ? jobq_conf_merge(jobq_message_options(m), defaults) : 0;
+    line_parser parser = {.message = message};
+    int rc = defaults ? jobq_conf_merge(jobq_message_options(message), defaults) : 0;
 
     jobq__reader_init(&parser.reader);
     jobq_reader_open(&parser.reader, JOBQ_FORMAT_JSON, p, n);
-    parser.reader.outer_levels = 1;
+    parser.reader.outer_levels = 1; /* the job object does not count towards the payload's depth */
     rc = rc < 0 ? rc : read_object(&parser);
     jobq__reader_fini(&parser.reader);
     jobq__free(parser.raw);

@@ -16,6 +16,6 @@
  *
  * `defaults` provides push options and may be NULL. Returns 0, or sets the thread's error and
  * returns its code. */
-int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *m);
+int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *message);
 
 #endif

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Displays the pauses of job names, tags, arguments and groups.
+ * Describes pauses and limits for the commands that set or list them. Their selector says to which
+ * jobs of a queue they apply: those with a name, tag, argument or group. Their attribution says who
+ * set them, when and why.
  */
 #include "console/cmd/pauses.h"
 
@@ -22,6 +24,7 @@ const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
     return jobs.group ? jobq__cli_sanitize(cli, jobs.group) : NULL;
 }
 
+/* Tests the command's selector against a sample of the queue's jobs in each state. */
 static bool may_match(jobq__cli *cli, const char *queue)
 {
     enum { SAMPLE = 1000 };
@@ -29,8 +32,11 @@ static bool may_match(jobq__cli *cli, const char *queue)
     const char *label = jobq__selector_label(cli, jobs);
     const jobq__selection selection = {
         .filter = {.name = jobs.name, .tag = jobs.tag, .arg = jobs.arg, .group = jobs.group}};
-    bool found = !label || (jobs.group && strchr(jobs.group, '*')); /* a filter has no prefixes */
+    const bool is_group_prefix = jobs.group && strchr(jobs.group, '*');
+    bool found = false;
 
+    if (!label || is_group_prefix) /* all jobs are selected, or a filter cannot tell */
+        return true;
     for (jobq_state state = 0; state < JOBQ_STATES && !found; state++) {
         jobq_list *list = NULL;
 

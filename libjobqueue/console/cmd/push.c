@@ -12,22 +12,24 @@
 #include "console/format/print.h"
 #include "util/error.h"
 
-int jobq__cli_fill_message(jobq__cli *cli, jobq_message *m, const char *name, const char *json)
+int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *name,
+                           const char *json)
 {
     const jobq__arg_list *contexts = &cli->parsed.contexts;
-    int rc = jobq_message_set_name(m, name, strlen(name));
+    int rc = jobq_message_set_name(message, name, strlen(name));
 
     for (size_t i = 0; i < contexts->count && rc == 0; i++) {
         const char *pair = contexts->items[i], *value = strchr(pair, '=') + 1;
 
-        rc = jobq_message_add_context(m, pair, strcspn(pair, "="), value, strlen(value));
+        rc = jobq_message_add_context(message, pair, strcspn(pair, "="), value, strlen(value));
     }
-    return rc == 0 && json ? jobq_payload_from_json(jobq_message_payload(m), json, strlen(json))
-                           : rc;
+    return rc == 0 && json
+               ? jobq_payload_from_json(jobq_message_payload(message), json, strlen(json))
+               : rc;
 }
 
 /* Reads an encoded body from standard input, as written by "show --raw". */
-static int read_body(jobq_message *m)
+static int read_body(jobq_message *message)
 {
     enum { READ_SIZE = 65536 };
     const size_t max_size = ((size_t)64 << 20) + 1; /* the library rejects oversized bodies */
@@ -41,24 +43,26 @@ static int read_body(jobq_message *m)
         if (n == 0)
             break;
     }
+
+    /* "show --raw" ends JSON with a newline, so that it is never valid MessagePack too. */
     format = jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n) == 0 ? JOBQ_FORMAT_MSGPACK
                                                                           : JOBQ_FORMAT_JSON;
     if (format == JOBQ_FORMAT_JSON && body.n && body.p[body.n - 1] == '\n')
         body.n--;
-    rc = body.failed ? jobq__error_nomem() : jobq_message_set_body(m, format, body.p, body.n);
+    rc = body.failed ? jobq__error_nomem() : jobq_message_set_body(message, format, body.p, body.n);
     jobq__buf_free(&body);
     return rc;
 }
 
-static int build_message(jobq__cli *cli, jobq_message *m)
+static int build_message(jobq__cli *cli, jobq_message *message)
 {
     const jobq__arg_list *args = &cli->parsed.args;
+    const char *json = args->count > 1 ? args->items[1] : NULL;
 
-    if (jobq__cli_fill_message(cli, m, args->items[0], args->count > 1 ? args->items[1] : NULL) <
-            0 ||
-        jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
+    if (jobq__cli_fill_message(cli, message, args->items[0], json) < 0 ||
+        jobq_conf_merge(jobq_message_options(message), cli->conf) < 0)
         return -1;
-    return cli->parsed.raw ? read_body(m) : 0;
+    return cli->parsed.raw ? read_body(message) : 0;
 }
 
 static const char *explain_result(const jobq__cli *cli, int result)
@@ -70,33 +74,33 @@ static const char *explain_result(const jobq__cli *cli, int result)
                : "not stored: a job with the same unique key is waiting or running";
 }
 
-static void print_result(jobq__cli *cli, const jobq_message *m, int result)
+static void print_result(jobq__cli *cli, const jobq_message *message, int result)
 {
-    jobq__json_string(cli->json, "id", jobq_message_id(m));
+    jobq__json_string(cli->json, "id", jobq_message_id(message));
     jobq__json_bool(cli->json, "stored", result != JOBQ_PUSH_CONFLICT);
     jobq__json_bool(cli->json, "replaced", result == JOBQ_PUSH_REPLACED);
     if (!jobq__cli_prints_text(cli))
         return;
-    puts(jobq__cli_sanitize(cli, jobq_message_id(m)));
-    if (result)
+    puts(jobq__cli_sanitize(cli, jobq_message_id(message)));
+    if (result != JOBQ_PUSH_STORED)
         jobq__cli_notice(cli, "%s", explain_result(cli, result));
 }
 
-static int report_push_error(jobq__cli *cli, const jobq_message *m)
+static int report_push_error(jobq__cli *cli, const jobq_message *message)
 {
     const jobq_error *err = jobq_error_last();
-    bool unknown = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(m);
+    bool unknown = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(message);
     int code = jobq__cli_fail(cli);
 
     if (unknown)
         jobq__cli_notice(cli, "to check whether the job was stored, run \"%s show %s\"",
-                         cli->program, jobq_message_id(m));
+                         cli->program, jobq_message_id(message));
     return code;
 }
 
 int jobq__cmd_push(jobq__cli *cli)
 {
-    jobq_message *m;
+    jobq_message *message;
     int rc, code;
 
     if (cli->parsed.args.count == 0 && !cli->parsed.raw)
@@ -110,16 +114,17 @@ int jobq__cmd_push(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
-    m = jobq_message_new();
-    if (!m)
+
+    message = jobq_message_new();
+    if (!message)
         return jobq__cli_out_of_memory(cli);
-    rc = build_message(cli, m);
+    rc = build_message(cli, message);
     if (rc == 0)
-        rc = jobq_queue_push(cli->queue, m);
+        rc = jobq_queue_push(cli->queue, message);
     if (rc < 0)
-        code = report_push_error(cli, m);
+        code = report_push_error(cli, message);
     else
-        print_result(cli, m, rc);
-    jobq_message_free(m);
+        print_result(cli, message, rc);
+    jobq_message_free(message);
     return code;
 }

@@ -9,6 +9,7 @@
 
 /* Sets the job's name, its payload unless `json` is NULL, and the values of --context. Returns 0 or
  * an error code. */
-int jobq__cli_fill_message(jobq__cli *cli, jobq_message *m, const char *name, const char *json);
+int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *name,
+                           const char *json);
 
 #endif

@@ -25,7 +25,7 @@ typedef struct {
     int exit_code; /* set by a fatal error */
     jobq__progress progress;
     jobq__buf partial_line;
-    bool overlong;
+    bool overlong; /* the current line exceeds LINE_MAX_BYTES, and is being skipped */
     char input[READ_SIZE];
 } bulk_push;
 
@@ -109,7 +109,7 @@ static void add_message(bulk_push *bulk, const char *p, size_t n)
     if (bulk->first_line == 0)
         bulk->first_line = bulk->line_number;
     bulk->last_line = bulk->line_number;
-    if (jobq_bulk_add(bulk->chunk, bulk->line_number))
+    if (jobq_bulk_add(bulk->chunk, bulk->line_number)) /* the chunk is full */
         send_chunk(bulk);
 }
 
@@ -189,7 +189,9 @@ static int print_summary(bulk_push *bulk)
     if (bulk->rejected || bulk->exit_code)
         jobq__cli_error(cli, "%lld pushed, %lld rejected", (long long)bulk->pushed,
                         (long long)bulk->rejected);
-    return bulk->exit_code ? bulk->exit_code : bulk->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    if (bulk->exit_code)
+        return bulk->exit_code;
+    return bulk->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 static int validate_and_open(jobq__cli *cli)
@@ -215,7 +217,9 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     if (exit_code)
         return exit_code;
     bulk = jobq__arena_alloc(&cli->arena, sizeof(*bulk));
-    if (!bulk || !(bulk->chunk = jobq_bulk_new()))
+    if (bulk)
+        bulk->chunk = jobq_bulk_new();
+    if (!bulk || !bulk->chunk)
         return jobq__cli_out_of_memory(cli);
     bulk->cli = cli;
     jobq__json_open(cli->json, "results", '[');

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The rerun command, and retry with --set.
+ * The rerun command, which pushes a copy of a done or dead job, and "retry --set", which changes
+ * the arguments of one job and retries it.
  */
 #include <jobqueue/sys/rerun.h>
 #include <string.h>
@@ -14,7 +15,7 @@ static jobq_edit edit_of(const jobq__cli *cli)
                        .assignment_count = cli->parsed.assignments.count};
 }
 
-/* The application may have derived these from the old arguments. */
+/* The application may have derived the tags, group and unique key from the old arguments. */
 static void note_unchanged_options(jobq__cli *cli, const jobq_info *job)
 {
     size_t n;
@@ -51,8 +52,11 @@ int jobq__cmd_rerun(jobq__cli *cli)
     const char **ids = jobq__arena_alloc(&cli->arena, args->count * sizeof(*ids));
     int code = jobq__cli_open(cli);
 
-    if (code || !ids)
-        return code ? code : jobq__cli_out_of_memory(cli);
+    if (code)
+        return code;
+    if (!ids)
+        return jobq__cli_out_of_memory(cli);
+
     for (size_t i = 0; i < args->count; i++) {
         ids[i] = rerun_job(cli, args->items[i]);
         if (!ids[i])
@@ -73,19 +77,23 @@ int jobq__cmd_retry_edited(jobq__cli *cli)
     const unsigned flags =
         (parsed->dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (parsed->fresh ? JOBQ_RETRY_FRESH : 0U);
     const jobq_edit edit = edit_of(cli);
+    const char *id;
     jobq_info *job;
     int rc, code = 0;
 
     if (parsed->args.count != 1 || parsed->all || parsed->has_filter || parsed->filter.state ||
         parsed->step)
         return jobq__cli_usage(cli, "--set needs the id of one job, without a filter or --step");
-    if (jobq_queue_find_recent(cli->queue, *parsed->args.items, strlen(*parsed->args.items), &job) <
-        0)
+
+    id = parsed->args.items[0];
+    if (jobq_queue_find_recent(cli->queue, id, strlen(id), &job) < 0)
         return jobq__cli_fail(cli);
-    if ((rc = jobq_queue_retry_edited(cli->queue, job, &edit, flags)) < 0)
+    rc = jobq_queue_retry_edited(cli->queue, job, &edit, flags);
+    if (rc < 0)
         code = jobq__cli_fail(cli);
     else
         note_unchanged_options(cli, job);
     jobq_info_free(job);
+    /* A job that cannot be edited is a refusal, not a usage error. */
     return rc == JOBQ_EUNSUPPORTED ? JOBQ__EXIT_FAILED : code;
 }

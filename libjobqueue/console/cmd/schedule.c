@@ -155,6 +155,7 @@ static int list_schedules(jobq__cli *cli, const char *queue)
 
     if (code)
         return code;
+
     if (jobq_queue_schedules(cli->queue, queue, queue ? strlen(queue) : 0, &schedules) < 0)
         return jobq__cli_fail(cli);
     if (cli->parsed.json || jobq_schedules_at(schedules, 0))

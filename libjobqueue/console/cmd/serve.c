@@ -54,6 +54,7 @@ int jobq__cmd_serve(jobq__cli *cli)
 
     if (code)
         return code;
+
     rc = jobq_server_run(cli->queue, &options);
     if (rc == JOBQ_ECONF)
         return JOBQ__EXIT_USAGE;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The stats command. A '>' before a column title aligns it right.
+ * The stats command: prints the job counts of each queue, its pauses and the job names that are
+ * failing. --minutes adds throughput and run times. A '>' before a column title aligns it right.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
@@ -35,17 +36,22 @@ enum { COLUMN_COUNT = JOBQ_ARRAY_LENGTH(columns) };
 static int fetch_row(jobq__cli *cli, stats_row *row)
 {
     const size_t n = strlen(row->queue);
+    const int64_t minutes = cli->parsed.minutes;
     int64_t span_ms;
 
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
-        jobq_queue_pauses(cli->queue, row->queue, n, &row->pauses) < 0 ||
-        (row->values[JOBQ_STAT_PAUSED] &&
-         jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
-        (cli->parsed.minutes && jobq_queue_metrics(cli->queue, row->queue, n, cli->parsed.minutes,
-                                                   &row->metrics, &row->minutes) < 0) ||
-        (cli->parsed.minutes &&
-         jobq_queue_name_metrics(cli->queue, row->queue, cli->parsed.minutes, &row->names,
-                                 &row->name_count, &span_ms) < 0))
+        jobq_queue_pauses(cli->queue, row->queue, n, &row->pauses) < 0)
+        return jobq__cli_fail(cli);
+    if (row->values[JOBQ_STAT_PAUSED] &&
+        jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0)
+        return jobq__cli_fail(cli);
+    if (minutes == 0)
+        return 0;
+
+    if (jobq_queue_metrics(cli->queue, row->queue, n, minutes, &row->metrics, &row->minutes) < 0)
+        return jobq__cli_fail(cli);
+    if (jobq_queue_name_metrics(cli->queue, row->queue, minutes, &row->names, &row->name_count,
+                                &span_ms) < 0)
         return jobq__cli_fail(cli);
     return 0;
 }
@@ -208,6 +214,7 @@ static int print_failing(jobq__cli *cli)
     failing_table out = {.cli = cli};
     int64_t span_ms = 0;
 
+    /* Without arguments, one call with NULL covers all queues. */
     for (size_t i = 0; i == 0 || i < queues->count; i++)
         if (jobq_queue_failing(cli->queue, queues->count ? queues->items[i] : NULL, NAMES,
                                add_failing, &out, &span_ms) < 0)
@@ -268,6 +275,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         code = fetch_row(cli, &rows[i]);
         rows[i].status = jobq__queue_status(cli, workers, rows[i].queue, rows[i].values);
     }
+
     if (code == 0 && jobq__cli_prints_json(cli))
         print_json(cli, rows, queues->count);
     if (code == 0 && jobq__cli_prints_text(cli)) {

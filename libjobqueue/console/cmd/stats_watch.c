@@ -167,6 +167,7 @@ static void draw_tables(watch_view *view)
     jobq_workers_free(workers);
 }
 
+/* The view runs indefinitely, so the strings of each redraw get an arena of their own. */
 static void draw(watch_view *view)
 {
     const jobq__arena saved = view->cli->arena;
@@ -175,11 +176,13 @@ static void draw(watch_view *view)
     jobq__terminal_detect(&view->cli->terminal, view->cli->parsed.no_color);
     view->cli->terminal.width = 0; /* the layout counts on one line for each row of a table */
     view->height = view->cli->terminal.height > MIN_ROWS ? view->cli->terminal.height : MIN_ROWS;
-    printf("\033[H\033[J%s  %s\n", jobq__cli_time(view->cli, jobq__clock_wall_ms()),
+
+    fputs("\033[H\033[J", stdout); /* clear the screen */
+    printf("%s  %s\n", jobq__cli_time(view->cli, jobq__clock_wall_ms()),
            jobq__cli_sanitize(view->cli, view->cli->display_dsn));
     puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
     draw_tables(view);
-    printf("\033[%d;1H%s", view->height, view->message);
+    printf("\033[%d;1H%s", view->height, view->message); /* on the last row */
     fflush(stdout);
     jobq__arena_free(&view->cli->arena);
     view->cli->arena = saved;
@@ -244,10 +247,12 @@ static void handle_key(watch_view *view, char key)
         view->stop = true;
         break;
     case 'k':
-        view->selected -= view->selected > 0;
+        if (view->selected > 0)
+            view->selected--;
         break;
     case 'j':
-        view->selected += view->selected + 1 < view->count;
+        if (view->selected + 1 < view->count)
+            view->selected++;
         break;
     case 'a':
         toggle_pause(view, NULL);
@@ -265,6 +270,13 @@ static void handle_key(watch_view *view, char key)
 }
 
 /* Up and down arrive as the escape sequences ESC [ A and ESC [ B, and act like k and j. */
+static char arrow_to_key(char last_byte)
+{
+    if (last_byte == 'A')
+        return 'k';
+    return last_byte == 'B' ? 'j' : ' ';
+}
+
 static void read_keys(watch_view *view)
 {
     char keys[64];
@@ -273,7 +285,7 @@ static void read_keys(watch_view *view)
     for (ssize_t i = 0; i < n && !view->stop; i++) {
         if (keys[i] == '\033' && i + 2 < n && (keys[i + 1] == '[' || keys[i + 1] == 'O')) {
             i += 2;
-            handle_key(view, keys[i] == 'A' ? 'k' : keys[i] == 'B' ? 'j' : ' ');
+            handle_key(view, arrow_to_key(keys[i]));
         } else {
             handle_key(view, keys[i]);
         }
@@ -335,6 +347,7 @@ int jobq__cmd_stats_watch(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
+
     if (!fetch_queue_names(&view)) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
     view.signal_fd = open_signals(&view.signals, &mask);

@@ -15,6 +15,7 @@ int jobq__cmd_migrate(jobq__cli *cli)
 
     if (code)
         return code;
+
     if (jobq_queue_migrate(cli->queue) < 0)
         return jobq__cli_fail(cli);
     jobq__json_string(cli->json, "driver", jobq_queue_driver(cli->queue));
@@ -28,7 +29,7 @@ int jobq__cmd_migrate(jobq__cli *cli)
 
 typedef struct {
     const jobq__cli *cli;
-    int64_t tenths;
+    int64_t tenths; /* of the jobs, when the last line was printed */
 } copy_progress;
 
 /* Prints lines rather than a bar, because a copy often runs in a deployment script. */
@@ -63,16 +64,24 @@ int jobq__cmd_copy(jobq__cli *cli)
     copy_progress progress = {.cli = cli};
     jobq__contents contents;
     jobq_queue *source = NULL, *target = NULL;
-    int code = dsns->count == 1 ? jobq__cli_open(cli) : 0;
+    int code = dsns->count == 1 ? jobq__cli_open(cli) : 0; /* the default source */
+    int rc = 0;
 
     if (code)
         return code;
+
     if (!*dsns->items[0] || !*dsns->items[dsns->count - 1]) /* an unset shell variable */
         return jobq__cli_usage(cli, "copy: a DSN is empty");
-    if ((dsns->count == 2 && jobq_queue_new(dsns->items[0], NULL, &source) < 0) ||
-        jobq_queue_new(dsns->items[dsns->count - 1], NULL, &target) < 0 ||
-        jobq__copy((source ? source : cli->queue)->store, target->store, show_progress, &progress,
-                   &contents) < 0)
+
+    if (dsns->count == 2)
+        rc = jobq_queue_new(dsns->items[0], NULL, &source);
+    if (rc >= 0)
+        rc = jobq_queue_new(dsns->items[dsns->count - 1], NULL, &target);
+    if (rc >= 0)
+        rc = jobq__copy(source ? source->store : cli->queue->store, target->store, show_progress,
+                        &progress, &contents);
+
+    if (rc < 0)
         code = jobq__cli_fail(cli);
     else
         print_contents(cli, &contents);

@@ -43,6 +43,7 @@ int jobq__cmd_wait(jobq__cli *cli)
 
     if (code)
         return code;
+
     if (jobq_id_is_flow(id, strlen(id)))
         return jobq__flow_wait(cli, id, timeout_ms);
     rc = jobq_queue_wait(cli->queue, id, strlen(id), timeout_ms, &info);

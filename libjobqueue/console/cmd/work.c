@@ -20,7 +20,8 @@ bool jobq_console_reloads(void)
 
 void jobq_console_loaded(const char *path, size_t n)
 {
-    /* The application may fail before it runs the command. */
+    /* Under --reload, this process tells its supervisor which files to watch. The channel is not
+     * open yet if the application fails before it runs the command. */
     if (jobq__pools_is_watched() || jobq__channel_open())
         jobq__channel_send("file", path, n);
 }
@@ -64,19 +65,19 @@ static int select_output(jobq__cli *cli)
  * required, unless the application supplied a worker. In that case it does not exist. */
 static int check_source(const jobq__cli *cli)
 {
-    const char *option = cli->binding.source_option;
+    const char *option = cli->binding.source_option, *hint = "";
 
     if (!option || cli->parsed.source)
         return 0;
+    if (strcmp(option, "exec") == 0)
+        hint = "; for PHP handlers use \"vendor/bin/jobqueue work\", "
+               "for Python handlers \"python -m jobqueue work --app\"";
     return jobq__cli_usage(cli, "work needs --%s=%s%s", option, cli->binding.source_placeholder,
-                           strcmp(option, "exec")
-                               ? ""
-                               : "; for PHP handlers use \"vendor/bin/jobqueue work\", "
-                                 "for Python handlers \"python -m jobqueue work --app\"");
+                           hint);
 }
 
 /* Turns --max-jobs and --max-time into --recycle-jobs and --recycle-time, if there are children.
- * The pool still stops, but does not wait idly for a long job (rule G9). */
+ * The worker still stops at the limit, but its other children do not idle during one long job. */
 static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
 {
     const jobq_conf *processes = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
@@ -93,24 +94,35 @@ static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
     return jobs || ms ? jobq_conf_set(conf, "recycle-scope", "pool", strlen("pool")) : 0;
 }
 
-/* Reads the restart mark first, so that a restart requested during loading is not missed. The
- * schema is not created here, and the worker reports a store that is unavailable. */
-static int load_application(jobq__cli *cli, const char *dsn)
+/* Creates a queue handle that never creates the schema. Returns 0 or an error code. */
+static int open_without_migrating(const char *dsn, jobq_queue **out)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
+    int rc = conf ? jobq_conf_set_bool(conf, "migrate", false) : JOBQ_ENOMEM;
+
+    if (rc >= 0)
+        rc = jobq_queue_new(dsn, conf, out);
+    jobq_conf_free(conf);
+    return rc;
+}
+
+/* The restart mark counts the restart requests so far, and a worker stops when it changes. It is
+ * read before the application loads, so that a request during loading is not missed. If the store
+ * is unavailable, the worker reports that later. Returns an exit code or a negative error code. */
+static int load_application(jobq__cli *cli, const char *dsn)
+{
     jobq_queue *store = NULL;
     jobq_worker *worker = NULL;
-    jobq_restart_mark mark = {-1, -1};
-    int code = conf ? jobq_conf_set_bool(conf, "migrate", false) : JOBQ_ENOMEM;
+    jobq_restart_mark mark = {-1, -1}; /* unknown */
+    int code = open_without_migrating(dsn, &store);
 
-    code = code < 0 ? code : jobq_queue_new(dsn, conf, &store);
-    jobq_conf_free(conf);
     if (code < 0 && dsn)
         return code;
     if (store) {
         mark = jobq_queue_restart_mark(store);
         jobq_queue_disconnect(store);
     }
+
     code = cli->binding.load(cli->binding.user_data, cli->parsed.source, dsn, &worker);
     if (code == 0 && store && strcmp(jobq_queue_dsn(store), jobq_queue_dsn(worker->queue)) == 0) {
         if (mark.generation >= 0)
@@ -165,8 +177,10 @@ static int run_with_reload(jobq__cli *cli, const char *dsn)
     if (is_file(cli->parsed.source))
         files[count++] = cli->parsed.source;
     fflush(stdout);
-    if ((rc = jobq_pools_watch(files, count, /* ignored */ NULL, 0, &code)) < 0)
+    rc = jobq_pools_watch(files, count, /* ignored */ NULL, 0, &code);
+    if (rc < 0)
         return jobq__cli_fail(cli);
+    /* JOBQ_POOLS_SELECTED means that this is the worker process, which the supervisor started. */
     return rc == JOBQ_POOLS_SELECTED ? run_worker(cli, dsn) : code;
 }
 

@@ -117,6 +117,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 
     if (code)
         return code;
+
     if (!jobq__workers_running(workers)) {
         code = JOBQ__EXIT_ALARM;
         if (jobq_workers_count(workers) > 0)
@@ -139,6 +140,7 @@ int jobq__cmd_workers(jobq__cli *cli)
 
     if (code)
         return code;
+
     if (jobq_queue_workers(cli->queue, &workers) < 0)
         return jobq__cli_fail(cli);
     if (jobq_workers_count(workers) &&

@@ -77,16 +77,16 @@ jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-void jobq__job_json(jobq__json *j, const jobq_info *info)
+void jobq__job_json(jobq__json *json, const jobq_info *info)
 {
-    jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
-    jobq_info_visible_data_fields(info, JOBQ__JSON_FIELDS(j));
-    jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
+    jobq_info_fields(info, JOBQ__JSON_FIELDS(json));
+    jobq_info_visible_data_fields(info, JOBQ__JSON_FIELDS(json));
+    jobq__json_bool(json, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
 }
 
 /* ---- export ---------------------------------------------------------------------------------- */
 
-static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
+static void put_raw_body(jobq__cli *cli, jobq__json *json, const jobq_info *info)
 {
     jobq__buf encoded = {0};
     size_t n;
@@ -94,49 +94,49 @@ static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     const void *body = jobq_info_body(info, &n, &format);
 
     jobq__base64_add(&encoded, body, n);
-    jobq__json_string(j, "format", format == JOBQ_FORMAT_JSON ? "json" : "msgpack");
+    jobq__json_string(json, "format", format == JOBQ_FORMAT_JSON ? "json" : "msgpack");
     if (encoded.failed)
         jobq__cli_error(cli, "out of memory");
-    jobq__json_open(j, "raw", '{');
-    jobq__json_string_n(j, "$bytes", encoded.p, encoded.n);
-    jobq__json_close(j, '}');
+    jobq__json_open(json, "raw", '{');
+    jobq__json_string_n(json, "$bytes", encoded.p, encoded.n);
+    jobq__json_close(json, '}');
     jobq__buf_free(&encoded);
 }
 
-/* Writes a push option. The `idempotent`
- * options are left out: they detect a repeated push of the same id, and the export has no id. */
-static void put_option(void *j, const jobq_field *field)
+/* Writes a push option. The `idempotent` options are left out: they detect a repeated push of the
+ * same id, and the export has no id. */
+static void put_option(void *json, const jobq_field *field)
 {
     if (!field->name || strncmp(field->name, "idempotent", strlen("idempotent")) != 0)
-        jobq__json_field(j, field);
+        jobq__json_field(json, field);
 }
 
-static void put_if_set(jobq__json *j, const char *key, const jobq_info *info,
+static void put_if_set(jobq__json *json, const char *key, const jobq_info *info,
                        jobq_info_text_field field)
 {
     size_t n = 0;
     const char *p = jobq_info_text(info, field, &n);
 
     if (p)
-        jobq__json_string_n(j, key, p, n);
+        jobq__json_string_n(json, key, p, n);
 }
 
 void jobq__job_export(jobq__cli *cli, const jobq_info *info)
 {
-    jobq__json j = jobq__json_begin(stdout);
+    jobq__json json = jobq__json_begin(stdout);
 
-    put_if_set(&j, "name", info, JOBQ_INFO_NAME);
-    put_if_set(&j, "queue", info, JOBQ_INFO_QUEUE);
-    jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
-    jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    put_if_set(&json, "name", info, JOBQ_INFO_NAME);
+    put_if_set(&json, "queue", info, JOBQ_INFO_QUEUE);
+    jobq__json_int(&json, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
+    jobq__json_int(&json, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DELAYED)
-        jobq__json_time(&j, "at", jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS));
-    put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
-    put_if_set(&j, "group", info, JOBQ_INFO_GROUP);
-    jobq__emit_options(&(const jobq_field_visitor){put_option, &j}, info);
-    jobq__emit_context(JOBQ__JSON_FIELDS(&j), info);
-    put_raw_body(cli, &j, info);
-    jobq__json_close(&j, '}');
+        jobq__json_time(&json, "at", jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS));
+    put_if_set(&json, "unique", info, JOBQ_INFO_UNIQUE);
+    put_if_set(&json, "group", info, JOBQ_INFO_GROUP);
+    jobq__emit_options(&(const jobq_field_visitor){put_option, &json}, info);
+    jobq__emit_context(JOBQ__JSON_FIELDS(&json), info);
+    put_raw_body(cli, &json, info);
+    jobq__json_close(&json, '}');
 }
 
 /* ---- text ------------------------------------------------------------------------------------ */
@@ -231,18 +231,19 @@ static void print_counters(const jobq_info *info)
     puts(")");
 }
 
-/* Returns NULL for an option that only an adapter understands. */
+/* Returns the value to display, or NULL for an option that is internal to a framework's adapter. */
 static const char *describe_option(jobq__cli *cli, const jobq_info *info, const char *key,
                                    const char *value)
 {
     const char *name = jobq_info_text(info, JOBQ_INFO_NAME, NULL);
+    const bool is_framework_job = jobq_display_name(name) != name; /* it has a prefix */
     const bool is_deadline = strcmp(key, "retry_until") == 0 || strcmp(key, "expires") == 0;
 
     if (strcmp(key, "record_starts_from") == 0)
         return NULL;
-    if (jobq_display_name(name) != name && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
-        return NULL; /* the framework counts them */
-    if (is_deadline && *value == '@')
+    if (is_framework_job && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
+        return NULL;                  /* the framework counts them */
+    if (is_deadline && *value == '@') /* a Unix time */
         return jobq__cli_time(cli, (int64_t)jobq__str_to_double(value + 1) * 1000);
     return value;
 }
@@ -254,10 +255,15 @@ static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
 
     for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
         print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
-    for (size_t i = 0, shown = 0; jobq_info_option(info, i, &key, &value); i++)
-        if (cli->parsed.raw || (value = describe_option(cli, info, key, value)) != NULL)
+    for (size_t i = 0, shown = 0; jobq_info_option(info, i, &key, &value); i++) {
+        if (!cli->parsed.raw)
+            value = describe_option(cli, info, key, value);
+        if (value)
             print_field(shown++ ? "" : "options",
                         jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
+    }
+
+    /* Context keys that begin with '$' are internal. */
     for (size_t i = 0, shown = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
         if (cli->parsed.raw || key_n == 0 || *key != '$')
             print_field(shown++ ? "" : "context",
@@ -317,9 +323,9 @@ static const char *format_error(jobq__cli *cli, const char *class_name, const ch
 {
     class_name = jobq__cli_sanitize(cli, class_name);
     message = jobq__cli_sanitize(cli, message);
-    return *class_name && *message ? jobq__cli_format(cli, "%s: %s", class_name, message)
-           : *message              ? message
-                                   : class_name;
+    if (*class_name && *message)
+        return jobq__cli_format(cli, "%s: %s", class_name, message);
+    return *message ? message : class_name;
 }
 
 static void print_error(jobq__cli *cli, const jobq_info *info)
@@ -331,7 +337,9 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
     if (!jobq_info_error(info, &class_name, &message, &location, &trace))
         return;
     has_class = class_name && *class_name;
-    title = has_class ? class_name : message ? message : "";
+    title = has_class ? class_name : message;
+    if (!title)
+        title = "";
     printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
            jobq__cli_sanitize(cli, title), jobq__terminal_style(color, JOBQ__STYLE_OFF));
     if (location && !strstr(title, location))
@@ -344,43 +352,45 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
 
 static void print_history(jobq__cli *cli, const jobq_info *info)
 {
-    jobq_attempt a;
+    jobq_attempt attempt;
     jobq__table t;
 
-    if (!jobq_info_attempt(info, 0, &a))
+    if (!jobq_info_attempt(info, 0, &attempt))
         return;
     puts("history");
     jobq__table_begin(&t, cli, "STARTED", ">DURATION", ">CPU", ">MEMORY", "OUTCOME", "WORKER",
                       "ERROR", (char *)NULL);
-    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
-        const bool has_run = a.started_at_ms && a.ended_at_ms >= a.started_at_ms;
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++) {
+        const bool has_run = attempt.started_at_ms && attempt.ended_at_ms >= attempt.started_at_ms;
 
-        jobq__table_add(&t, jobq__cli_time(cli, a.started_at_ms));
-        jobq__table_add(&t,
-                        has_run ? jobq__cli_duration(cli, a.ended_at_ms - a.started_at_ms) : "");
-        jobq__table_add(&t, jobq__cli_duration(cli, a.usage.cpu_us ? a.usage.cpu_us / 1000 : -1));
-        jobq__table_add(&t, jobq__cli_memory(cli, a.usage.peak_kb));
-        jobq__table_add(&t,
-                        a.shared ? "crashed (shared process)" : jobq__cli_sanitize(cli, a.outcome));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, a.worker));
-        jobq__table_add(&t, format_error(cli, a.class_name, a.message));
+        jobq__table_add(&t, jobq__cli_time(cli, attempt.started_at_ms));
+        jobq__table_add(
+            &t,
+            has_run ? jobq__cli_duration(cli, attempt.ended_at_ms - attempt.started_at_ms) : "");
+        jobq__table_add(
+            &t, jobq__cli_duration(cli, attempt.usage.cpu_us ? attempt.usage.cpu_us / 1000 : -1));
+        jobq__table_add(&t, jobq__cli_memory(cli, attempt.usage.peak_kb));
+        jobq__table_add(&t, attempt.shared ? "crashed (shared process)"
+                                           : jobq__cli_sanitize(cli, attempt.outcome));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, attempt.worker));
+        jobq__table_add(&t, format_error(cli, attempt.class_name, attempt.message));
     }
     jobq__table_end(&t);
 }
 
 static void print_logs(jobq__cli *cli, const jobq_info *info)
 {
-    jobq_attempt a;
+    jobq_attempt attempt;
 
-    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
-        if (!a.log)
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++) {
+        if (!attempt.log)
             continue;
-        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, a.started_at_ms),
-               jobq__cli_sanitize(cli, a.outcome));
-        if (a.log_dropped > 0)
+        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, attempt.started_at_ms),
+               jobq__cli_sanitize(cli, attempt.outcome));
+        if (attempt.log_dropped > 0)
             print_block(cli, jobq__cli_format(cli, "[earlier lines dropped: %lld]",
-                                              (long long)a.log_dropped));
-        print_block(cli, a.log);
+                                              (long long)attempt.log_dropped));
+        print_block(cli, attempt.log);
     }
     print_field("log", jobq_info_log(info) ? "unfinished attempt" : "");
     print_block(cli, jobq_info_log(info));

@@ -23,7 +23,7 @@ const char *jobq__job_time(jobq__cli *cli, const jobq_info *info, jobq_info_numb
 const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
 
 /* Writes the job's members into an open JSON object. */
-void jobq__job_json(jobq__json *j, const jobq_info *info);
+void jobq__job_json(jobq__json *json, const jobq_info *info);
 /* Prints the job in the format selected by --json and --quiet. */
 void jobq__job_print(jobq__cli *cli, const jobq_info *info);
 /* Prints a line of JSON from which "push -" recreates the job. The body is copied byte for byte, so

@@ -20,12 +20,14 @@ int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job)
     const char *id = jobq_info_text(job, JOBQ_INFO_ID, NULL);
     const char *holder = jobq_info_text(job, JOBQ_INFO_RESERVED_BY, NULL);
     const int64_t now_ms = jobq__clock_wall_ms();
-    const jobq_worker_info *w;
+    const jobq_worker_info *worker;
 
-    for (size_t i = 0; holder && (w = jobq_workers_get(workers, i)) != NULL; i++)
-        for (size_t k = 0; k < w->job_count; k++)
-            if (strcmp(w->id, holder) == 0 && strcmp(w->jobs[k].id, id) == 0)
-                return now_ms > w->jobs[k].started_at_ms ? now_ms - w->jobs[k].started_at_ms : 0;
+    for (size_t i = 0; holder && (worker = jobq_workers_get(workers, i)) != NULL; i++)
+        for (size_t k = 0; k < worker->job_count; k++)
+            if (strcmp(worker->id, holder) == 0 && strcmp(worker->jobs[k].id, id) == 0)
+                return now_ms > worker->jobs[k].started_at_ms
+                           ? now_ms - worker->jobs[k].started_at_ms
+                           : 0;
     return -1;
 }
 
@@ -35,7 +37,7 @@ static bool has_finished_jobs_lately(jobq__cli *cli, const char *queue)
     size_t count;
     int64_t finished = 0;
 
-    if (jobq_queue_metrics(cli->queue, queue, strlen(queue), 2, &minutes, &count) < 0)
+    if (jobq_queue_metrics(cli->queue, queue, strlen(queue), /* minutes */ 2, &minutes, &count) < 0)
         return false;
     for (size_t i = 0; i < count; i++)
         finished += minutes[i].counts[JOBQ_METRIC_DONE] + minutes[i].counts[JOBQ_METRIC_FAILED];
@@ -54,19 +56,22 @@ const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, cons
         return "active";
     if (stats[JOBQ_STAT_BACKLOG] == 0)
         return "empty";
+
+    /* Laravel's queue:work and Symfony's messenger:consume do not report their queues. Such a
+     * worker counts only for a queue with reserved jobs, so this tests whether one is alive. */
     if (!jobq__is_served(workers, name, /* has_reserved */ true))
         return "no worker";
-    /* A framework's own worker is alive. It lists no queues, and holds no job between two jobs. */
+    /* That worker may serve this queue and be between two jobs. */
     return has_finished_jobs_lately(cli, queue) ? "active" : "no known worker";
 }
 
 void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers)
 {
-    const jobq_worker_info *w;
+    const jobq_worker_info *worker;
     bool may_prefetch = false;
 
-    for (size_t i = 0; (w = jobq_workers_get(workers, i)) != NULL; i++)
-        may_prefetch |= w->reserved > 1 && w->reserved > w->processes;
+    for (size_t i = 0; (worker = jobq_workers_get(workers, i)) != NULL; i++)
+        may_prefetch |= worker->reserved > 1 && worker->reserved > worker->processes;
     if (may_prefetch && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "RUNNING includes prefetched jobs, which have not started yet");
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints the durable steps of a job, what it runs or waits for, and the state of its undos.
+ * Prints the steps of a job for "show". A step is a named part of a handler whose outcome is
+ * stored: a function, a sleep, a wait for a signal or a call of child jobs. An undo is a function
+ * that reverses a step after the job has given up or was cancelled, like a saga's compensation.
  */
 #include "console/format/steps.h"
 
@@ -23,7 +25,7 @@ jobq_step_summary *jobq__steps_read_summary(jobq__cli *cli, const jobq_info *job
     jobq_step_summary *summary = NULL;
     const int rc = jobq_queue_step_summary(cli->queue, id_of(cli, job), &summary);
 
-    if (rc < 0 && rc != JOBQ_ENOTFOUND) /* only the summary of a done job may remain */
+    if (rc < 0 && rc != JOBQ_ENOTFOUND) /* a done job may remain only in the history */
         jobq__cli_fail(cli);
     return summary;
 }
@@ -61,7 +63,9 @@ void jobq__steps_json(jobq__cli *cli, const jobq_info *job, const jobq_step_summ
     }
     jobq__json_close(j, ']');
     jobq_step_summary_fields(summary, JOBQ__JSON_FIELDS(j));
-    if (!(waiting = find_waiting(job, summary))) {
+
+    waiting = find_waiting(job, summary);
+    if (!waiting) {
         jobq__json_null(j, "waiting_for");
         return;
     }
@@ -79,6 +83,8 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
 {
     const jobq_step *step = &info->step;
     const jobq_step_value value = step->value;
+    const bool is_checkpoint =
+        step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL;
     const char *text;
     size_t n = 0, shown;
     char *json;
@@ -92,10 +98,8 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
         return jobq__cli_format(cli, "unavailable: %s",
                                 jobq__cli_sanitize(cli, jobq_error_message(jobq_error_last())));
     shown = jobq__utf8_truncate(json, n, MAX_VALUE_BYTES);
-    text = jobq__cli_format(
-        cli, "%s%s%s",
-        step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL ? "cursor " : "",
-        jobq__cli_sanitize_n(cli, json, shown), shown < n ? "..." : "");
+    text = jobq__cli_format(cli, "%s%s%s", is_checkpoint ? "cursor " : "",
+                            jobq__cli_sanitize_n(cli, json, shown), shown < n ? "..." : "");
     jobq_text_free(json);
     return text;
 }
@@ -201,6 +205,7 @@ void jobq__steps_print_status(jobq__cli *cli, const jobq_info *job,
     print_undo(cli, job, summary);
     if (summary->running_since_ms > 0)
         print_running(cli, summary);
-    if ((waiting = find_waiting(job, summary)))
+    waiting = find_waiting(job, summary);
+    if (waiting)
         print_waiting(cli, waiting);
 }

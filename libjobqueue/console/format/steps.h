@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints the durable steps of a job as text or as JSON.
+ * Prints the steps of a job (the named parts of its handler, whose outcomes are stored) as text or
+ * as JSON. A job is undone when its steps are reversed, as in a saga.
  */
 #ifndef JOBQ_CONSOLE_FORMAT_STEPS_H
 #define JOBQ_CONSOLE_FORMAT_STEPS_H

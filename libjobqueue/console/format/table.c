@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Text tables. Each column is as wide as its widest cell.
+ * Text tables. The cells are collected first, because each column is as wide as its widest cell.
+ * The columns that do not fit on the terminal continue below each row:
+ *
+ *   ID  QUEUE  NAME
+ *   a1  mail   SendInvoice
+ *       arguments: customer=42  last error: connection ...
  */
 #include "console/format/table.h"
 
@@ -20,16 +25,21 @@ static const struct {
 } wide[] = {{0x1100, 0x115f}, {0x2e80, 0xa4cf}, {0xac00, 0xd7a3},   {0xf900, 0xfaff},
             {0xfe30, 0xfe6f}, {0xff00, 0xff60}, {0x1f300, 0x1faff}, {0x20000, 0x3fffd}};
 
+/* Returns how many terminal columns a UTF-8 character of `length` bytes occupies. */
 static size_t char_width(const unsigned char *p, size_t length)
 {
-    uint32_t c = length == 3 ? p[0] & 15u : p[0] & 7u;
+    uint32_t code_point;
 
-    if (length < 3)
+    if (length < 3) /* below all wide ranges */
         return 1;
+
+    /* The first byte has 4 or 3 bits of the code point, and each further byte has 6. */
+    code_point = length == 3 ? p[0] & 0x0fu : p[0] & 0x07u;
     for (size_t i = 1; i < length; i++)
-        c = c << 6 | (p[i] & 63u);
+        code_point = code_point << 6 | (p[i] & 0x3fu);
+
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(wide); i++)
-        if (c >= wide[i].first && c <= wide[i].last)
+        if (code_point >= wide[i].first && code_point <= wide[i].last)
             return 2;
     return 1;
 }
@@ -52,78 +62,80 @@ static size_t fitting_length(const char *cell, size_t max, size_t *width_out)
     return i;
 }
 
-void jobq__table_add(jobq__table *t, const char *cell)
+void jobq__table_add(jobq__table *table, const char *cell)
 {
     size_t width;
 
     fitting_length(cell, UNLIMITED, &width);
-    if (width > t->column[t->next_column].width)
-        t->column[t->next_column].width = width;
-    t->column[t->next_column].is_hidden &= width == 0;
-    jobq__buf_add(&t->cells, cell, strlen(cell) + 1);
-    t->next_column = (t->next_column + 1) % t->columns;
+    if (width > table->column[table->next_column].width)
+        table->column[table->next_column].width = width;
+    if (width > 0)
+        table->column[table->next_column].is_hidden = false;
+    jobq__buf_add(&table->cells, cell, strlen(cell) + 1);
+    table->next_column = (table->next_column + 1) % table->columns;
 }
 
-void jobq__table_add_int(jobq__table *t, int64_t value)
+void jobq__table_add_int(jobq__table *table, int64_t value)
 {
     char cell[24];
 
     snprintf(cell, sizeof(cell), "%lld", (long long)value);
-    jobq__table_add(t, cell);
+    jobq__table_add(table, cell);
 }
 
-void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
+void jobq__table_begin(jobq__table *table, const jobq__cli *cli, ...)
 {
     const char *title;
     va_list args;
 
-    memset(t, 0, sizeof(*t));
-    t->cli = cli;
+    memset(table, 0, sizeof(*table));
+    table->cli = cli;
     va_start(args, cli);
-    while (t->columns < JOBQ__TABLE_COLUMNS && va_arg(args, const char *))
-        t->columns++;
+    while (table->columns < JOBQ__TABLE_COLUMNS && va_arg(args, const char *))
+        table->columns++;
     va_end(args);
     va_start(args, cli);
-    for (size_t i = 0; i < t->columns; i++) {
+    for (size_t i = 0; i < table->columns; i++) {
         title = va_arg(args, const char *);
-        t->column[i].align_right = *title == '>';
-        jobq__table_add(t, title + (*title == '>' || *title == '?'));
-        t->column[i].is_hidden = *title == '?';
+        table->column[i].align_right = *title == '>';
+        jobq__table_add(table, *title == '>' || *title == '?' ? title + 1 : title);
+        table->column[i].is_hidden = *title == '?';
     }
     va_end(args);
 }
 
 /* Returns the number of leading columns that fit side by side, at least one. */
-static size_t fitting_columns(const jobq__table *t)
+static size_t fitting_columns(const jobq__table *table)
 {
-    const size_t max = t->cli->terminal.width ? (size_t)t->cli->terminal.width : UNLIMITED;
-    size_t count = 1, used = t->column[0].width;
+    const size_t max = table->cli->terminal.width ? (size_t)table->cli->terminal.width : UNLIMITED;
+    size_t count = 1, used = table->column[0].width;
 
-    for (; count < t->columns; count++) {
-        used += t->column[count].is_hidden ? 0 : COLUMN_GAP + t->column[count].width;
+    for (; count < table->columns; count++) {
+        used += table->column[count].is_hidden ? 0 : COLUMN_GAP + table->column[count].width;
         if (used > max)
             break;
     }
     return count;
 }
 
-static void print_aligned(const jobq__table *t, const char *const *row, size_t count)
+/* Spaces are printed only when text follows them, so that no line ends with spaces. */
+static void print_aligned(const jobq__table *table, const char *const *row, size_t count)
 {
     size_t spaces = 0, width;
 
     for (size_t i = 0; i < count; i++) {
         size_t padding;
 
-        if (t->column[i].is_hidden)
+        if (table->column[i].is_hidden)
             continue;
         fitting_length(row[i], UNLIMITED, &width);
-        padding = t->column[i].width - width;
-        spaces += t->column[i].align_right ? padding : 0;
+        padding = table->column[i].width - width;
+        spaces += table->column[i].align_right ? padding : 0;
         if (width > 0) {
             printf("%*s%s", (int)spaces, "", row[i]);
             spaces = 0;
         }
-        spaces += COLUMN_GAP + (t->column[i].align_right ? 0 : padding);
+        spaces += COLUMN_GAP + (table->column[i].align_right ? 0 : padding);
     }
 }
 
@@ -141,13 +153,14 @@ static void print_shortened(const char *cell, size_t max)
 }
 
 /* Prints the cells from `first` on as "title: value" on indented lines. */
-static void print_overflow(const jobq__table *t, const char *const *titles, const char *const *row,
-                           size_t first)
+static void print_overflow(const jobq__table *table, const char *const *titles,
+                           const char *const *row, size_t first)
 {
-    const size_t max = (size_t)t->cli->terminal.width;
-    size_t used = max, width;
+    const size_t max = (size_t)table->cli->terminal.width;
+    size_t used = max; /* as if the line were full, so that the first cell begins a new one */
+    size_t width;
 
-    for (size_t i = first; i < t->columns; i++) {
+    for (size_t i = first; i < table->columns; i++) {
         const size_t label = strlen(titles[i]) + strlen(": ");
         bool fits;
 
@@ -166,12 +179,12 @@ static void print_overflow(const jobq__table *t, const char *const *titles, cons
 }
 
 /* Returns the start of the next row. */
-static const char *read_row(const jobq__table *t, const char *p, const char **row)
+static const char *read_row(const jobq__table *table, const char *p, const char **row)
 {
-    const char *end = t->cells.p + t->cells.n;
+    const char *end = table->cells.p + table->cells.n;
 
     for (size_t i = 0; i < JOBQ__TABLE_COLUMNS; i++) {
-        const bool exists = i < t->columns && p < end;
+        const bool exists = i < table->columns && p < end;
 
         row[i] = exists ? p : "";
         p += exists ? strlen(p) + 1 : 0;
@@ -179,29 +192,29 @@ static const char *read_row(const jobq__table *t, const char *p, const char **ro
     return p;
 }
 
-static void print_rows(const jobq__table *t)
+static void print_rows(const jobq__table *table)
 {
     const char *titles[JOBQ__TABLE_COLUMNS], *row[JOBQ__TABLE_COLUMNS];
-    const char *p = read_row(t, t->cells.p, titles);
-    const size_t count = fitting_columns(t);
-    const bool color = t->cli->terminal.color_out;
+    const char *p = read_row(table, table->cells.p, titles);
+    const size_t count = fitting_columns(table);
+    const bool color = table->cli->terminal.color_out;
 
     fputs(jobq__terminal_style(color, JOBQ__STYLE_BOLD), stdout);
-    print_aligned(t, titles, count);
+    print_aligned(table, titles, count);
     puts(jobq__terminal_style(color, JOBQ__STYLE_OFF));
-    while (p < t->cells.p + t->cells.n) {
-        p = read_row(t, p, row);
-        print_aligned(t, row, count);
-        print_overflow(t, titles, row, count);
+    while (p < table->cells.p + table->cells.n) {
+        p = read_row(table, p, row);
+        print_aligned(table, row, count);
+        print_overflow(table, titles, row, count);
         putchar('\n');
     }
 }
 
-void jobq__table_end(jobq__table *t)
+void jobq__table_end(jobq__table *table)
 {
-    if (t->cells.failed)
-        jobq__cli_error(t->cli, "out of memory");
-    else if (jobq__cli_prints_text(t->cli))
-        print_rows(t);
-    jobq__buf_free(&t->cells);
+    if (table->cells.failed)
+        jobq__cli_error(table->cli, "out of memory");
+    else if (jobq__cli_prints_text(table->cli))
+        print_rows(table);
+    jobq__buf_free(&table->cells);
 }

@@ -21,12 +21,12 @@ typedef struct {
 
 /* Takes a NULL-terminated list of column titles. A leading '>' aligns the column to the right, and
  * a leading '?' omits it if all its cells are empty. */
-void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...);
+void jobq__table_begin(jobq__table *table, const jobq__cli *cli, ...);
 /* Appends the next cell. The caller must sanitize the string. */
-void jobq__table_add(jobq__table *t, const char *cell);
-void jobq__table_add_int(jobq__table *t, int64_t value);
+void jobq__table_add(jobq__table *table, const char *cell);
+void jobq__table_add_int(jobq__table *table, int64_t value);
 /* Prints the table, if the command prints text, and frees it. On a terminal, the columns that
  * do not fit continue below each row, so the most important ones should come first. */
-void jobq__table_end(jobq__table *t);
+void jobq__table_end(jobq__table *table);
 
 #endif

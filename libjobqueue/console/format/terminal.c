@@ -12,6 +12,8 @@
 
 #include "util/clock.h"
 
+#define CLEAR_LINE "\r\033[K"
+
 /* A non-empty NO_COLOR disables colour; see https://no-color.org. */
 static bool color_is_enabled(void)
 {
@@ -36,7 +38,9 @@ void jobq__terminal_detect(jobq__terminal *t, bool no_color)
 
 const char *jobq__terminal_style(bool color, jobq__style style)
 {
-    static const char *const sequences[] = {"\033[1m", "\033[31m", "\033[0m"};
+    static const char *const sequences[] = {[JOBQ__STYLE_BOLD] = "\033[1m",
+                                            [JOBQ__STYLE_RED] = "\033[31m",
+                                            [JOBQ__STYLE_OFF] = "\033[0m"};
 
     return color ? sequences[style] : "";
 }
@@ -54,13 +58,13 @@ int jobq__progress_show(void *progress, int64_t done)
     p->drawn = true;
     p->drawn_ms = now;
     if (p->total <= 0) {
-        fprintf(stderr, "\r\033[K%s %lld", p->label, (long long)done);
+        fprintf(stderr, CLEAR_LINE "%s %lld", p->label, (long long)done);
     } else {
         filled = done >= p->total ? BAR_WIDTH : (int)(done * BAR_WIDTH / p->total);
         memset(bar, '.', BAR_WIDTH);
         memset(bar, '#', (size_t)filled);
         bar[BAR_WIDTH] = '\0';
-        fprintf(stderr, "\r\033[K%s [%s] %lld of %lld", p->label, bar, (long long)done,
+        fprintf(stderr, CLEAR_LINE "%s [%s] %lld of %lld", p->label, bar, (long long)done,
                 (long long)p->total);
     }
     fflush(stderr);
@@ -70,6 +74,6 @@ int jobq__progress_show(void *progress, int64_t done)
 void jobq__progress_end(jobq__progress *p)
 {
     if (p->drawn)
-        fputs("\r\033[K", stderr);
+        fputs(CLEAR_LINE, stderr);
     p->drawn = false;
 }

@@ -23,26 +23,26 @@ static const struct {
                       {"output", "auto jobs summary json quiet"}};
 
 /* Returns the values, separated by spaces, or NULL. */
-static const char *find_choices(jobq__cli *cli, const jobq__option_view *o)
+static const char *find_choices(jobq__cli *cli, const jobq__option_view *option)
 {
     const char *choices = NULL;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(option_choices); i++)
-        if (strcmp(o->name, option_choices[i].option) == 0)
+        if (strcmp(option->name, option_choices[i].option) == 0)
             return option_choices[i].choices;
-    for (const char *const *keyword = o->keywords; keyword && *keyword; keyword++)
+    for (const char *const *keyword = option->keywords; keyword && *keyword; keyword++)
         choices = choices ? jobq__cli_format(cli, "%s %s", choices, *keyword) : *keyword;
     return choices;
 }
 
 /* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "jobs|failed". */
-static void print_case_pattern(const jobq__command *c)
+static void print_case_pattern(const jobq__command *command)
 {
     const jobq__alias *alias;
 
-    fputs(c->name, stdout);
+    fputs(command->name, stdout);
     for (size_t i = 0; (alias = jobq__alias_at(i)) != NULL; i++)
-        if (strcmp(alias->command, c->name) == 0)
+        if (strcmp(alias->command, command->name) == 0)
             printf("|%s", alias->name);
 }
 
@@ -77,46 +77,46 @@ static const char bash_tail[] =
     "\n"
     "complete -o default -F _jobqueue jobqueue\n";
 
-static void print_bash_values(jobq__cli *cli, const jobq__command *c)
+static void print_bash_values(jobq__cli *cli, const jobq__command *command)
 {
-    jobq__option_view o;
+    jobq__option_view option;
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
-        for (const char *p = find_choices(cli, &o); p && *p; p += strspn(p, " ")) {
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++)
+        for (const char *p = find_choices(cli, &option); p && *p; p += strspn(p, " ")) {
             size_t n = strcspn(p, " ");
 
-            printf(" --%s=%.*s", o.name, (int)n, p);
+            printf(" --%s=%.*s", option.name, (int)n, p);
             p += n;
         }
 }
 
-static void print_bash_case(jobq__cli *cli, const jobq__command *c)
+static void print_bash_case(jobq__cli *cli, const jobq__command *command)
 {
-    jobq__option_view o;
+    jobq__option_view option;
 
     fputs("    ", stdout);
-    if (c)
-        print_case_pattern(c);
-    printf("%s)\n            options='", c ? "" : "*");
-    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
-        printf(" --%s%s", o.name, jobq__option_needs_value(&o) ? "=" : "");
+    if (command)
+        print_case_pattern(command);
+    printf("%s)\n            options='", command ? "" : "*");
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++)
+        printf(" --%s%s", option.name, jobq__option_needs_value(&option) ? "=" : "");
     printf("'\n            values='");
-    print_bash_values(cli, c);
+    print_bash_values(cli, command);
     puts("'\n            ;;");
 }
 
 static void print_bash(jobq__cli *cli)
 {
-    const jobq__command *c;
+    const jobq__command *command;
 
     fputs(bash_head, stdout);
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-        print_bash_case(cli, c);
+    for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++)
+        print_bash_case(cli, command);
     print_bash_case(cli, NULL);
     puts("    esac");
     printf("    commands='");
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-        printf(" %s queue:%s", c->name, c->name);
+    for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++)
+        printf(" %s queue:%s", command->name, command->name);
     for (size_t i = 0; jobq__alias_at(i); i++)
         printf(" queue:%s", jobq__alias_at(i)->name);
     puts("'");
@@ -162,36 +162,36 @@ static void print_zsh_escaped(const char *text)
     }
 }
 
-static void print_zsh_option(jobq__cli *cli, const jobq__option_view *o)
+static void print_zsh_option(jobq__cli *cli, const jobq__option_view *option)
 {
-    const char *choices = find_choices(cli, o);
+    const char *choices = find_choices(cli, option);
 
-    printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : "");
-    print_zsh_escaped(o->description);
+    printf("'--%s%s[", option->name, jobq__option_needs_value(option) ? "=" : "");
+    print_zsh_escaped(option->description);
     putchar(']');
-    if (jobq__option_needs_value(o))
-        printf(":%s:%s", o->name, choices ? jobq__cli_format(cli, "(%s)", choices) : "_files");
+    if (jobq__option_needs_value(option))
+        printf(":%s:%s", option->name, choices ? jobq__cli_format(cli, "(%s)", choices) : "_files");
     putchar('\'');
 }
 
-static void print_zsh_options(jobq__cli *cli, const jobq__command *c, const char *separator)
+static void print_zsh_options(jobq__cli *cli, const jobq__command *command, const char *separator)
 {
-    jobq__option_view o;
+    jobq__option_view option;
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++) {
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++) {
         fputs(separator, stdout);
-        print_zsh_option(cli, &o);
+        print_zsh_option(cli, &option);
     }
 }
 
 static void print_zsh_commands(void)
 {
-    const jobq__command *c;
+    const jobq__command *command;
 
     puts("    commands=(");
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++) {
-        printf("        '%s:", c->name);
-        print_zsh_escaped(c->summary);
+    for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++) {
+        printf("        '%s:", command->name);
+        print_zsh_escaped(command->summary);
         puts("'");
     }
     puts("    )");
@@ -199,7 +199,7 @@ static void print_zsh_commands(void)
 
 static void print_zsh(jobq__cli *cli)
 {
-    const jobq__command *c;
+    const jobq__command *command;
 
     fputs(zsh_head, stdout);
     printf("    global_options=(");
@@ -207,11 +207,11 @@ static void print_zsh(jobq__cli *cli)
     puts("\n    )");
     print_zsh_commands();
     fputs(zsh_middle, stdout);
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++) {
+    for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++) {
         fputs("        ", stdout);
-        print_case_pattern(c);
+        print_case_pattern(command);
         printf(")\n            _arguments");
-        print_zsh_options(cli, c, " \\\n                ");
+        print_zsh_options(cli, command, " \\\n                ");
         puts(" \\\n                '*: :_files'\n            ;;");
     }
     fputs(zsh_tail, stdout);

@@ -157,16 +157,16 @@ static void print_wrapped(const char *text)
     putchar('\n');
 }
 
-static void print_option(jobq__cli *cli, const jobq__option_view *o)
+static void print_option(jobq__cli *cli, const jobq__option_view *option)
 {
-    const char *value_help = jobq__option_value_help(cli, o);
+    const char *value_help = jobq__option_value_help(cli, option);
 
-    printf(".It Fl -%s", o->name);
-    if (jobq__option_needs_value(o))
-        printf(" Ns = Ns Ar %s", o->placeholder);
+    printf(".It Fl -%s", option->name);
+    if (jobq__option_needs_value(option))
+        printf(" Ns = Ns Ar %s", option->placeholder);
     putchar('\n');
-    print_wrapped(value_help ? jobq__cli_format(cli, "%s (%s)", o->description, value_help)
-                             : o->description);
+    print_wrapped(value_help ? jobq__cli_format(cli, "%s (%s)", option->description, value_help)
+                             : option->description);
 }
 
 static void print_options(jobq__cli *cli, const jobq__command *command,
@@ -176,50 +176,51 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
                                                 [JOBQ__SECTION_ADVANCED] =
                                                     ".Pp\nAdvanced options:\n",
                                                 [JOBQ__SECTION_GLOBAL] = ""};
-    jobq__option_view o;
+    jobq__option_view option;
     bool list_open = false;
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
-        if (o.section != section)
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++) {
+        if (option.section != section)
             continue;
         if (!list_open)
             printf("%s.Bl -tag -width Ds -compact\n", introductions[section]);
         list_open = true;
-        print_option(cli, &o);
+        print_option(cli, &option);
     }
     if (list_open)
         puts(".El");
 }
 
-static void print_command(jobq__cli *cli, const jobq__command *c)
+static void print_command(jobq__cli *cli, const jobq__command *command)
 {
-    const char *example = jobq__command_example(cli, c);
+    const char *example = jobq__command_example(cli, command);
 
-    printf(".Ss %s %s\\&\n", c->name, c->arguments);
-    print_wrapped(jobq__cli_format(cli, "%c%s.", c->summary[0] - 'a' + 'A', c->summary + 1));
-    if (c->details)
-        print_wrapped(c->details);
+    printf(".Ss %s %s\\&\n", command->name, command->arguments);
+    print_wrapped(
+        jobq__cli_format(cli, "%c%s.", command->summary[0] - 'a' + 'A', command->summary + 1));
+    if (command->details)
+        print_wrapped(command->details);
     puts(".Bd -literal -offset indent");
     print_escaped(example, strlen(example));
     puts("\n.Ed");
-    print_options(cli, c, JOBQ__SECTION_COMMON);
-    print_options(cli, c, JOBQ__SECTION_ADVANCED);
+    print_options(cli, command, JOBQ__SECTION_COMMON);
+    print_options(cli, command, JOBQ__SECTION_ADVANCED);
     puts(".Pp");
-    print_wrapped(
-        jobq__cli_format(cli, "Exit status: %s.", c->exit_codes ? c->exit_codes : "0 success"));
+    print_wrapped(jobq__cli_format(cli, "Exit status: %s.",
+                                   command->exit_codes ? command->exit_codes : "0 success"));
 }
 
 static void print_topic(jobq__cli *cli, jobq__topic topic)
 {
-    const jobq__command *c;
+    const jobq__command *command;
 
     fputs(".Sh ", stdout);
     for (const char *p = jobq__topic_title(topic); *p; p++)
         putchar(*p >= 'a' && *p <= 'z' ? *p - 'a' + 'A' : *p);
     putchar('\n');
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-        if (c->topic == topic)
-            print_command(cli, c);
+    for (size_t i = 0; (command = jobq__command_at(i)) != NULL; i++)
+        if (command->topic == topic)
+            print_command(cli, command);
 }
 
 void jobq__man_print(jobq__cli *cli)
