@@ -29,8 +29,8 @@ run_with_width() {
 }
 
 @test "show hides internals, unless --raw is given on a terminal" {
-    run_jobqueue 0 push --stdin --tries=0 --context='$eraser=x' --context=trace=1 --expires=2035-01-01T00:00:00Z \
-        <<<'{"name":"laravel:Send","payload":{"$arguments":{"to":7},"body":"serialized"},"id":"a","record_starts_from":1}'
+    run_jobqueue 0 push - --tries=0 --expires=2035-01-01T00:00:00Z \
+        <<<'{"name":"laravel:Send","payload":{"$arguments":{"to":7},"body":"serialized"},"id":"a","record_starts_from":1,"context":{"$eraser":"x","trace":"1"}}'
     run_jobqueue 0 show a
     assert_stdout_contains to=7 'context    trace = 1' 'options    expires = 2035-01-01 00:00:00 UTC'
     refute_stdout_contains record_starts_from '$eraser' serialized laravel: tries version
