@@ -12,7 +12,6 @@ memory_limit=-1
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\Internal\JobInternals;
 use JobQueue\{Job, JobInfo, Queue, Worker};
 
 class Supplier
@@ -27,7 +26,7 @@ class Supplier
     function signal() { posix_kill(getmypid(), 11); }
     function large() { $data = str_repeat('x', 220 << 20); sleep(600); }
     function fatal() { ini_set('memory_limit', '16M'); for ($rows = null; ; $rows = [$rows]); }
-    function callback(Job $job) { JobInternals::onInterrupt($job, fn() => posix_kill(getmypid(), 9)); sleep(600); }
+    function callback(Job $job) { JobQueue\Internal\JobInternals::onInterrupt($job, fn() => posix_kill(getmypid(), 9)); sleep(600); }
 }
 
 $queue = new Queue(store());
