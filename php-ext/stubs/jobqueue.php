@@ -884,7 +884,7 @@ final class JobInfo
     public readonly ?string $resultError;
     /** The end of the retention period of a done or dead job. */
     public readonly ?\DateTimeImmutable $keptUntil;
-    /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
+    /** Set by Queue::jobs(). Pass it as $after to get the following jobs, also in a later request. */
     public readonly ?string $cursor;
 
     private function __construct() {}
@@ -2169,7 +2169,7 @@ final class QueueInternals
     public static function isPaused(\JobQueue\Queue $queue, string $name): bool {}
 
     /**
-     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
+     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for new Queue(). It compares
      * the driver, host, port and database name, or the SQLite file, and does not connect.
      */
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}

@@ -1,5 +1,5 @@
 --TEST--
-Listing, retrying and deleting dead jobs with dead(), retry() and forget(): pagination, filters and invalid requests (rules F1, F4)
+Listing, retrying and deleting dead jobs with jobs(), retry() and forget(): pagination, filters and invalid requests (rules F1, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -26,7 +26,7 @@ final class AgedStore
         ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
         (new Worker($this->queue, output: 'quiet', stopWhenEmpty: true, keepDone: self::DAY))
             /* The child reads each dead job from the store to report it. Unless the application has
-             * opened the connection, as ping() does, the child reconnects every time. */
+             * opened the connection, as queues() does, the child reconnects every time. */
             ->on('child.started', fn() => $this->queue->queues())
             ->handle('done', fn() => null)
             ->handle('dead', fn(Job $job) => $job->fail('aged'))

@@ -18,7 +18,7 @@ final class QueueInternals
     public static function isPaused(\JobQueue\Queue $queue, string $name): bool {}
 
     /**
-     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
+     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for new Queue(). It compares
      * the driver, host, port and database name, or the SQLite file, and does not connect.
      */
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}

@@ -111,7 +111,7 @@ final class JobInfo
     public readonly ?string $resultError;
     /** The end of the retention period of a done or dead job. */
     public readonly ?\DateTimeImmutable $keptUntil;
-    /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
+    /** Set by Queue::jobs(). Pass it as $after to get the following jobs, also in a later request. */
     public readonly ?string $cursor;
 
     /** @implementation-alias JobQueue\Job::__construct */

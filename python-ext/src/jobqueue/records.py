@@ -69,7 +69,7 @@ class JobInfo:
     flow_id: str | None = None  # the flow of which the job is a member or callback
     # The named arguments, without the hidden ones. A long string or list is cut, and ends in "…".
     arguments: dict[str, Any] = field(default_factory=dict)
-    # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
+    # Set by Queue.jobs(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 
 
