@@ -35,12 +35,15 @@ int jobq__action_count(jobq__action_run *run, int64_t affected)
     return jobq__report_progress(action->progress, action->user_data, action->affected);
 }
 
+/* Hashes a message without its quoted parts, so that messages which differ only in a job's id count
+ * as the same cause. */
 static uint64_t hash_unquoted(const char *message)
 {
     uint64_t hash = JOBQ__HASH64_START;
 
     for (bool is_quoted = false; *message; message++) {
-        is_quoted ^= *message == '"';
+        if (*message == '"')
+            is_quoted = !is_quoted;
         if (!is_quoted)
             hash = jobq__hash64(hash, message, 1);
     }
@@ -110,7 +113,8 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
         const int64_t affected = run->action->affected;
 
         rc = visit(context, job);
-        /* Otherwise the rest of the page costs little, and would have to be read again. */
+        /* Only a change takes time. Without one, finishing the page is cheaper than stopping here
+         * and reading it again in the next call. */
         if (run->action->affected != affected)
             jobq__scan_check_budget(scan);
     }
@@ -126,8 +130,10 @@ void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t co
     char *next = run->action->scan.next;
     size_t n = 0;
 
-    for (size_t i = 0; i < count; i++, n = strlen(next))
+    for (size_t i = 0; i < count; i++) {
         jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%lld.", (long long)*numbers[i]);
+        n = strlen(next);
+    }
     jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%s", string);
 }
 

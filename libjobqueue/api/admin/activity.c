@@ -109,6 +109,7 @@ static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
             sum->usage.peak_kb = entry->peak;
         return;
     }
+
     add_saturating(&sum->done, entry->sums[JOBQ__SUM_DONE]);
     add_saturating(&sum->failed, entry->sums[JOBQ__SUM_FAILED]);
     add_saturating(&sum->runs, entry->sums[JOBQ__SUM_RUNS]);
@@ -277,6 +278,7 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
     failing.failed_at_ms = entry->peak;
     if (strlen(id) + 1 < entry->data.n)
         failing.error_class = id + strlen(id) + 1;
+
     /* The job may have been moved to another queue since. */
     rc = jobq__store_find_brief(queue->store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
     if (rc == 0 && found.first) {
@@ -315,8 +317,11 @@ int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
     rc = rc < 0 ? rc : read_entries(queue, name, &range);
     failures = range.entries;
     range.kind = JOBQ__ACTIVITY_NAME;
-    if (rc == 0 && failures && (rc = read_entries(queue, name, &range)) == 0)
-        rc = sum_names(&range, &list, &count);
+    if (rc == 0 && failures) {
+        rc = read_entries(queue, name, &range);
+        if (rc == 0)
+            rc = sum_names(&range, &list, &count);
+    }
     if (count > 0)
         qsort(list, count, sizeof(*list), compare_most_failures);
     for (size_t i = 0; i < count && limit > 0 && list[i].failed > 0 && rc >= 0; i++) {

@@ -1,25 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the limit that a blocked job is waiting for. inspect.h lists the causes. Also detects
- * blocked jobs that wait only because their queue has no worker.
+ * Tells an operator why a job is "blocked", that is, held back by a pause, a concurrency limit or a
+ * rate limit. The store does not record the cause, so this file compares the job with the current
+ * usage of each limit. inspect.h lists the causes.
+ *
+ * A limit applies to a queue, to a group (such as a customer), or to a "selector": a job name, tag
+ * or argument. The blocked jobs of one group that have the same selectors wait in one "lane".
  */
 #include "api/admin/blocked.h"
 
 #include "core/workers.h"
 #include "orchestration/limits/state.h"
 
-/* The causes for a limit that has no free slot, and for one that has no free permit. */
+/* The values of `blocked_by` for a limit whose concurrency, or whose rate, is used up. */
 typedef struct {
     const char *concurrency, *rate;
-} causes;
+} cause_names;
 
 /* A job waits for the last of its pauses, and a pause is reported instead of any limit. */
 static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq__group_state *group,
-                          jobq_slice suffix)
+                          jobq_slice selectors)
 {
     int64_t until_ms = group->usage.rule.paused_until_ms;
 
-    for (jobq_slice id; jobq__selectors_next(&suffix, &id);)
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         until_ms = jobq__max(until_ms, jobq__selector_usage_get(lanes, id).rule.paused_until_ms);
     if (until_ms <= lanes->txn->now_ms)
         return;
@@ -27,8 +31,8 @@ static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq_
     info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
 }
 
-/* Keeps a cause that was found earlier. */
-static void explain_limit(jobq_info *info, jobq__usage usage, causes names)
+/* Names this limit as the cause if it is used up, unless a cause was found earlier. */
+static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
 {
     if (info->blocked_by)
         return;
@@ -40,14 +44,14 @@ static void explain_limit(jobq_info *info, jobq__usage usage, causes names)
     }
 }
 
-static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice suffix)
+static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice selectors)
 {
-    static const causes names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
-                                   [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
-                                   [JOBQ__BY_ARGUMENT] = {"arg_concurrency", "arg_rate"}};
+    static const cause_names names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
+                                        [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
+                                        [JOBQ__BY_ARGUMENT] = {"arg_concurrency", "arg_rate"}};
 
     for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
-        for (jobq_slice rest = suffix, id; jobq__selectors_next(&rest, &id);)
+        for (jobq_slice rest = selectors, id; jobq__selectors_next(&rest, &id);)
             if (jobq__selector_kind(lanes->rules, id) == kind)
                 explain_limit(info, jobq__selector_usage_get(lanes, id), names[kind]);
 }
@@ -57,18 +61,18 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
                     jobq_info *info)
 {
     const jobq_record *job = info->record;
-    const jobq_slice suffix =
+    const jobq_slice selectors =
         jobq__selectors_for_job(txn, &queue->rules, job->name, job->header, job->body);
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
 
-    explain_pause(info, &queue->lanes, group, suffix);
-    explain_limit(info, group->usage, (causes){"group_concurrency", "group_rate"});
-    explain_selectors(info, &queue->lanes, suffix);
-    /* Only in an ordered group does a lane wait for other selectors than its own. */
+    explain_pause(info, &queue->lanes, group, selectors);
+    explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
+    explain_selectors(info, &queue->lanes, selectors);
+    /* In an ordered group, a job can also wait for a limit that applies only to another job. */
     if (!info->blocked_by &&
         jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0)
         info->blocked_by = "ordered_held";
-    explain_limit(info, queue->usage, (causes){"queue_concurrency", "queue_rate"});
+    explain_limit(info, queue->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
         info->blocked_by = "turn";
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts jobs by the values of their fields (see jobqueue/sys/breakdown.h), in a hash table.
+ * Counts the jobs of a scan by state, queue, name, argument, tag, group, worker and error, so that
+ * an operator can see what fills a queue (jobqueue/sys/breakdown.h). Each pair of field and value
+ * has an entry in a hash table. The result has the most frequent values of each field.
  */
 #include <jobqueue/sys/breakdown.h>
 
@@ -21,63 +23,68 @@ typedef enum { STATE, QUEUE, NAME, ARG, TAG, GROUP, WORKER, ERROR, FIELDS } fiel
 static const char *const field_names[FIELDS] = {"state", "queue", "name",   "arg",
                                                 "tag",   "group", "worker", "error"};
 
-typedef struct entry {
-    struct entry *next; /* in its bucket */
+typedef struct count_entry {
+    struct count_entry *next; /* in its bucket */
     field field;
     jobq_breakdown_value counts;
-} entry;
+} count_entry;
 
 typedef struct {
     jobq_breakdown result; /* first, so that a pointer to it is one to the table */
     jobq__arena arena;
-    entry *buckets[BUCKETS];
+    count_entry *buckets[BUCKETS];
     size_t entry_count;
     int64_t job_bytes; /* of the job that is being counted */
     bool is_out_of_memory;
-} table;
+} count_table;
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-static entry *add_entry(table *t, entry **bucket, field of, jobq_slice value)
+static count_entry *add_entry(count_table *table, count_entry **bucket, field which,
+                              jobq_slice value)
 {
-    entry *added = jobq__arena_alloc(&t->arena, sizeof(*added));
-    const char *copy = jobq__arena_copy(&t->arena, value.p, value.n);
+    count_entry *added = jobq__arena_alloc(&table->arena, sizeof(*added));
+    const char *copy = jobq__arena_copy(&table->arena, value.p, value.n);
 
     if (!added || !copy) {
-        t->is_out_of_memory = true;
+        table->is_out_of_memory = true;
         return NULL;
     }
-    *added = (entry){*bucket, of, {.field = field_names[of], .value = copy, .text = copy}};
+    *added =
+        (count_entry){*bucket, which, {.field = field_names[which], .value = copy, .text = copy}};
     *bucket = added;
-    t->entry_count++;
+    table->entry_count++;
     return added;
 }
 
 /* Returns NULL if the value is empty or memory has run out. */
-static entry *count_value(table *t, field of, jobq_slice value)
+static count_entry *count_value(count_table *table, field which, jobq_slice value)
 {
-    entry **bucket, *e;
+    count_entry **bucket, *entry;
 
     if (value.n == 0)
         return NULL;
-    bucket = &t->buckets[jobq__hash32(value.p, value.n) % BUCKETS];
-    for (e = *bucket; e; e = e->next)
-        if (e->field == of && jobq__slice_equal(jobq__slice_text(e->counts.value), value))
+    bucket = &table->buckets[jobq__hash32(value.p, value.n) % BUCKETS];
+    for (entry = *bucket; entry; entry = entry->next)
+        if (entry->field == which &&
+            jobq__slice_equal(jobq__slice_text(entry->counts.value), value))
             break;
-    if (!e && !(e = add_entry(t, bucket, of, value)))
+    if (!entry)
+        entry = add_entry(table, bucket, which, value);
+    if (!entry)
         return NULL;
-    e->counts.jobs++;
-    e->counts.bytes += t->job_bytes;
-    return e;
+    entry->counts.jobs++;
+    entry->counts.bytes += table->job_bytes;
+    return entry;
 }
 
-static entry *count_text(table *t, field of, const char *value)
+static count_entry *count_text(count_table *table, field which, const char *value)
 {
-    return count_value(t, of, jobq__slice_text(value));
+    return count_value(table, which, jobq__slice_text(value));
 }
 
 /* No filter could select an empty value, or one that was cut. */
-static int count_argument(void *t, jobq_slice name, jobq_slice value)
+static int count_argument(void *table, jobq_slice name, jobq_slice value)
 {
     char selector[2 * (JOBQ__ARGUMENT_MAX_BYTES + 1)];
 
@@ -85,23 +92,24 @@ static int count_argument(void *t, jobq_slice name, jobq_slice value)
         return 0;
     jobq__format(selector, sizeof(selector), "%.*s=%.*s", (int)name.n, (const char *)name.p,
                  (int)value.n, (const char *)value.p);
-    count_text(t, ARG, selector);
+    count_text(table, ARG, selector);
     return 0;
 }
 
-static void count_error(table *t, const jobq_info *job, bool hides_message)
+static void count_error(count_table *table, const jobq_info *job, bool hides_message)
 {
     char key[JOBQ_FAILURE_KEY_SIZE];
     const char *class_name, *message;
     jobq__buf text = {0};
-    entry *e;
+    count_entry *entry;
 
     if (!jobq_info_error(job, &class_name, &message, NULL, NULL))
         return;
     jobq_info_failure_key(job, key);
-    e = count_text(t, ERROR, key);
-    if (!e || e->counts.jobs > 1)
+    entry = count_text(table, ERROR, key);
+    if (!entry || entry->counts.jobs > 1)
         return;
+
     jobq__buf_adds(&text, class_name ? class_name : "");
     if (message && *message && !hides_message) {
         jobq__buf_adds(&text, text.n ? ": " : "");
@@ -109,35 +117,35 @@ static void count_error(table *t, const jobq_info *job, bool hides_message)
                       jobq__utf8_truncate(message, strlen(message), MAX_MESSAGE_BYTES));
     }
     jobq__buf_addf(&text, " (%s)", jobq_display_name(job->record->name.p));
-    e->counts.text = text.failed ? NULL : jobq__arena_copy(&t->arena, text.p, text.n);
-    t->is_out_of_memory |= !e->counts.text;
+    entry->counts.text = text.failed ? NULL : jobq__arena_copy(&table->arena, text.p, text.n);
+    table->is_out_of_memory |= !entry->counts.text;
     jobq__buf_free(&text);
 }
 
-static void count_job(table *t, const jobq_info *job, bool hide_payloads)
+static void count_job(count_table *table, const jobq_info *job, bool hide_payloads)
 {
     const jobq_record *record = job->record;
     const bool is_cancelled = record->state == JOBQ_DEAD && record->reason == JOBQ_REASON_CANCELLED;
     const char *worker = jobq_info_text(job, JOBQ_INFO_WORKER, NULL);
     jobq_slice tag, arguments;
 
-    t->job_bytes = (int64_t)(record->body.n + record->omitted_bytes);
-    t->result.jobs++;
-    t->result.bytes += t->job_bytes;
-    count_text(t, STATE, is_cancelled ? "cancelled" : jobq_state_name(record->state));
+    table->job_bytes = (int64_t)(record->body.n + record->omitted_bytes);
+    table->result.jobs++;
+    table->result.bytes += table->job_bytes;
+    count_text(table, STATE, is_cancelled ? "cancelled" : jobq_state_name(record->state));
     if (jobq_info_is_retrying(job))
-        count_text(t, STATE, "retrying");
-    count_value(t, QUEUE, record->queue);
-    count_text(t, NAME, jobq_display_name(record->name.p));
-    count_value(t, GROUP, job->group);
+        count_text(table, STATE, "retrying");
+    count_value(table, QUEUE, record->queue);
+    count_text(table, NAME, jobq_display_name(record->name.p));
+    count_value(table, GROUP, job->group);
     for (size_t i = 0; (tag.p = jobq_info_tag(job, i, &tag.n)) != NULL; i++)
-        count_value(t, TAG, tag);
+        count_value(table, TAG, tag);
     if (worker)
-        count_value(t, WORKER, jobq__slice(worker, strcspn(worker, ":")));
-    count_error(t, job, hide_payloads);
+        count_value(table, WORKER, jobq__slice(worker, strcspn(worker, ":")));
+    count_error(table, job, hide_payloads);
     if (!hide_payloads) {
         arguments.p = jobq_info_arguments(job, &arguments.n);
-        jobq__arguments_each(arguments, count_argument, t);
+        jobq__arguments_each(arguments, count_argument, table);
     }
 }
 
@@ -145,7 +153,8 @@ static void count_job(table *t, const jobq_info *job, bool hide_payloads)
 
 static int compare_entries(const void *left, const void *right)
 {
-    const entry *a = *(const entry *const *)left, *b = *(const entry *const *)right;
+    const count_entry *a = *(const count_entry *const *)left,
+                      *b = *(const count_entry *const *)right;
 
     if (a->field != b->field)
         return a->field < b->field ? -1 : 1;
@@ -155,9 +164,9 @@ static int compare_entries(const void *left, const void *right)
 }
 
 /* A few large payloads can fill a store, although their name is rare. */
-static const entry *find_largest_name(const entry *const *entries, size_t count)
+static const count_entry *find_largest_name(const count_entry *const *entries, size_t count)
 {
-    const entry *largest = NULL;
+    const count_entry *largest = NULL;
 
     for (size_t i = 0; i < count; i++)
         if (entries[i]->field == NAME &&
@@ -167,55 +176,57 @@ static const entry *find_largest_name(const entry *const *entries, size_t count)
 }
 
 /* Returns false if out of memory. */
-static bool select_values(table *t, size_t max_values)
+static bool select_values(count_table *table, size_t max_values)
 {
-    const entry **entries = jobq__arena_alloc(&t->arena, (t->entry_count + 1) * sizeof(entry *));
+    const count_entry **entries =
+        jobq__arena_alloc(&table->arena, (table->entry_count + 1) * sizeof(count_entry *));
     jobq_breakdown_value *values = NULL;
     size_t count = 0, ranks[FIELDS] = {0};
-    const entry *largest;
+    const count_entry *largest;
 
     if (!entries)
         return false;
     for (size_t i = 0; i < BUCKETS; i++)
-        for (const entry *e = t->buckets[i]; e; e = e->next)
-            entries[count++] = e;
-    qsort(entries, count, sizeof(entry *), compare_entries);
+        for (const count_entry *entry = table->buckets[i]; entry; entry = entry->next)
+            entries[count++] = entry;
+    qsort(entries, count, sizeof(count_entry *), compare_entries);
     largest = find_largest_name(entries, count);
     for (size_t i = 0; i < count; i++) {
-        const entry *e = entries[i];
+        const count_entry *entry = entries[i];
 
-        if (++ranks[e->field] > max_values && e->field != STATE && e != largest)
+        if (++ranks[entry->field] > max_values && entry->field != STATE && entry != largest)
             continue;
-        if (!(values = jobq__arena_grow(&t->arena, values, t->result.count, sizeof(*values))))
+        values = jobq__arena_grow(&table->arena, values, table->result.count, sizeof(*values));
+        if (!values)
             return false;
-        values[t->result.count++] = e->counts;
+        values[table->result.count++] = entry->counts;
     }
-    t->result.values = values;
+    table->result.values = values;
     return true;
 }
 
 jobq_breakdown *jobq_scan_breakdown(jobq_scan *scan, const jobq_breakdown_options *options)
 {
-    table *t = jobq__zalloc(sizeof(*t));
+    count_table *table = jobq__zalloc(sizeof(*table));
     const jobq_info *job;
 
     /* This reads one job more than it counts, with which the scan's cursor continues. */
-    while (t && (job = jobq_scan_next(scan)) != NULL && t->result.jobs < options->max_jobs)
-        count_job(t, job, options->hide_payloads);
-    if (t && !t->is_out_of_memory && select_values(t, options->max_values))
-        return &t->result;
-    jobq_breakdown_free((jobq_breakdown *)t);
+    while (table && (job = jobq_scan_next(scan)) != NULL && table->result.jobs < options->max_jobs)
+        count_job(table, job, options->hide_payloads);
+    if (table && !table->is_out_of_memory && select_values(table, options->max_values))
+        return &table->result;
+    jobq_breakdown_free((jobq_breakdown *)table);
     jobq__error_nomem();
     return NULL;
 }
 
 void jobq_breakdown_free(jobq_breakdown *breakdown)
 {
-    table *t = (table *)breakdown;
+    count_table *table = (count_table *)breakdown;
 
-    if (t)
-        jobq__arena_free(&t->arena);
-    jobq__free(t);
+    if (table)
+        jobq__arena_free(&table->arena);
+    jobq__free(table);
 }
 
 void jobq_breakdown_fields(const jobq_breakdown *breakdown, const jobq_field_visitor *visitor)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the records of cancelled batches (cancelled_batches.h).
+ * Remembers which batches a framework has cancelled, so that every client refuses to retry their
+ * jobs. Laravel, for example, keeps its batches in a table of its own, which other clients cannot
+ * read. Each such batch has one store-wide key, whose value is the message for the refusal.
  */
 #include "api/admin/cancelled_batches.h"
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Deletes the waiting jobs of a queue. An interrupted call can safely be repeated.
+ *
+ * The store first deletes most of them in bulk, page by page. An ordinary deletion by filter then
+ * deals with those that need individual attention.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -40,8 +43,8 @@ static int report_total(void *user_data, int64_t affected)
     return action->progress ? action->progress(action->user_data, action->affected + affected) : 0;
 }
 
-/* The store's `clear` leaves the jobs that are locked, or reserved although they have not started.
- * A deletion by filter waits for those. It also examines the jobs that may have pending undos. */
+/* Deletes what the bulk deletion has left: jobs that were locked, jobs that a worker had
+ * prefetched, and jobs with steps, which may still have to be compensated ("undone"). */
 static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
     char text[JOBQ__QUEUE_SIZE];
@@ -73,7 +76,7 @@ int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_ac
     rc = rc < 0 ? rc : delete_remaining(queue, slice, action);
     if (rc == 0)
         rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, slice));
-    /* The queue may have no worker to tell the flows of these jobs. */
+    /* Chains and batches must learn that their jobs are gone, even if the queue has no worker. */
     if (rc == 0 && action->affected > 0)
         jobq__coordinator_catch_up(queue->store, slice,
                                    JOBQ__CATCH_UP_MS * (1 + action->affected / CLEAR_PAGE));

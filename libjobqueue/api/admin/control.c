@@ -20,15 +20,15 @@
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
 
-static int send_control(jobq_queue *queue, jobq_control *c)
+static int send_control(jobq_queue *queue, jobq_control *control)
 {
     int rc;
 
     jobq__error_clear();
-    c->out = &queue->batch;
-    jobq__batch_reset(c->out);
-    rc = c->queue.p ? jobq__check_queue(c->queue.p, c->queue.n) : 0;
-    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_control(queue->store, c));
+    control->out = &queue->batch;
+    jobq__batch_reset(control->out);
+    rc = control->queue.p ? jobq__check_queue(control->queue.p, control->queue.n) : 0;
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_control(queue->store, control));
 }
 
 static bool selects_all(jobq_selector jobs)
@@ -70,9 +70,13 @@ static int check_resumed(const jobq_pause *remaining, jobq_slice name)
                                    "queue \"%.*s\" is still paused by the global pause; run "
                                    "\"jobqueue resume --all\"",
                                    (int)name.n, (const char *)name.p);
-        if (!name.p && pause->queue.p && !jobq__pause_is_for_workers(pause) && count++ == 0)
+        if (name.p || !pause->queue.p || jobq__pause_is_for_workers(pause))
+            continue;
+        if (count == 0)
             first = pause->queue;
+        count++;
     }
+
     if (count == 0)
         return 0;
     return jobq__error_set(JOBQ_EINCOMPLETE,
@@ -85,27 +89,31 @@ static int check_resumed(const jobq_pause *remaining, jobq_slice name)
 
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
-    jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
+    jobq_control control = {.action = JOBQ_CONTROL_RESUME,
+                            .queue = jobq__slice(name, name ? n : 0)};
     int64_t copied_at_ms = 0;
     int rc = name ? 0 : jobq__copy_read_marker(queue->store, &copied_at_ms);
 
     if (copied_at_ms)
         return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
                                             "run twice; run \"jobqueue copy\" again");
-    rc = rc ? rc : send_control(queue, &c);
-    return rc ? rc : check_resumed(c.pauses, c.queue);
+    rc = rc ? rc : send_control(queue, &control);
+    return rc ? rc : check_resumed(control.pauses, control.queue);
 }
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    int rc;
+    int rc, is_paused;
 
     if (selects_all(jobs))
         return jobq_queue_resume(queue, name, n);
     rc = jobq__pause_remove(queue, name, n, jobs);
-    rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
-    if (rc <= 0)
+    if (rc < 0)
         return rc;
+
+    is_paused = jobq_queue_is_paused(queue, name, n, NULL);
+    if (is_paused <= 0)
+        return is_paused;
     return jobq__error_set(JOBQ_EINCOMPLETE,
                            "the pause has ended, but the whole queue \"%.*s\" is still paused; "
                            "resume it too",
@@ -114,14 +122,14 @@ int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_s
 
 int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)
 {
-    jobq_control c = {.action = JOBQ_CONTROL_READ, .queue = jobq__slice(name, n)};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .queue = jobq__slice(name, n)};
     int64_t until_ms;
     int rc;
 
-    rc = send_control(queue, &c);
+    rc = send_control(queue, &control);
     if (rc < 0)
         return rc;
-    until_ms = jobq__pause_until(c.pauses, c.queue, /* ignore_global */ false);
+    until_ms = jobq__pause_until(control.pauses, control.queue, /* ignore_global */ false);
     if (until_ms_out && until_ms >= 0)
         *until_ms_out = until_ms;
     return until_ms >= 0;
@@ -152,8 +160,11 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
     jobq__error_clear();
     if (!queue_name && !worker_name)
         return send_control(queue, &(jobq_control){.action = JOBQ_CONTROL_RESTART});
-    if (queue_name && (rc = jobq__check_queue(queue_name, queue_n)) < 0)
-        return rc;
+    if (queue_name) {
+        rc = jobq__check_queue(queue_name, queue_n);
+        if (rc < 0)
+            return rc;
+    }
     if (worker_name && jobq__check_label(worker_name, worker_n) < 0)
         return jobq__error_invalid("name",
                                    "name must be 1 to 255 bytes of UTF-8 without control "
@@ -165,11 +176,11 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
 
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
 {
-    jobq_control c = {.action = JOBQ_CONTROL_READ};
+    jobq_control control = {.action = JOBQ_CONTROL_READ};
 
-    if (send_control(queue, &c) < 0)
+    if (send_control(queue, &control) < 0)
         return (jobq_restart_mark){-1, -1};
-    return (jobq_restart_mark){c.generation, c.control_version};
+    return (jobq_restart_mark){control.generation, control.control_version};
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
@@ -191,11 +202,13 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
         return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
+
     rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
     rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
                           queue->conf->s.keep_dead_ms, &job);
+
     /* The queue may have no worker to tell the job's flow, or to cancel its children. */
     if (rc >= 0 &&
         (jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard) || job.is_journaled))

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies a store (see copy.h). The source is read with the ordinary operations, and the target's
- * driver stores what they return (jobq_restore). Headers, attachments, keys and journal entries
- * mean the same in every store, so nothing here interprets them.
+ * Implements "jobqueue copy", which moves an installation to another store, for example from Redis
+ * to PostgreSQL. The steps are:
  *
- * An unfinished copy has a marker: a key of the index, whose value is the time at which it began.
- * Such a copy is deleted rather than continued, because the source may have been used since.
+ * 1. Check that neither store has workers, and that the target is empty.
+ * 2. Pause the target, and write the "marker", a key which says that it is an unfinished copy.
+ * 3. For each queue, copy the jobs, the key-value records (limits, schedules and flows) and the
+ *    journal (job events that have not been processed yet).
+ * 4. Count both stores again, to detect concurrent changes.
+ * 5. Copy the pauses, delete the marker, and resume the target.
+ *
+ * The data means the same in every store, so nothing here interprets it. A target that still has a
+ * marker is emptied rather than continued, because the source may have been used since.
  */
 #include "api/admin/copy.h"
 
@@ -24,12 +30,13 @@ static const char marker_key = JOBQ__KEY_COPY;
 
 /* The jobs of a queue are copied in three passes. */
 typedef enum {
-    /* Grouped and dead jobs. The target takes the order in which it receives jobs for their push
-     * order, which decides again whenever they are blocked or retried. No listing has
-     * that order. */
+    /* Grouped and dead jobs. They must run in push order when they are unblocked or retried. The
+     * target infers that order from their arrival, so they have to be sorted first. */
     PASS_SORTED,
-    PASS_LISTED,    /* the other jobs, in the order of their listings */
-    PASS_SUCCESSORS /* these come last, because the owners of their unique keys must exist */
+    /* The other jobs, in the order in which the source lists them. */
+    PASS_LISTED,
+    /* Jobs that wait for a unique key. The jobs that hold those keys must exist first. */
+    PASS_SUCCESSORS
 } copy_pass;
 
 typedef struct {
@@ -69,7 +76,7 @@ static int visit_queues(copy_state *copier, jobq__store *store, visitor *visit)
     return rc;
 }
 
-/* Reads each page of the jobs in a state into c->page. */
+/* Reads each page of the jobs in a state into copier->page. */
 static int visit_state(copy_state *copier, uint8_t state, bool keys_only, visitor *visit)
 {
     jobq_list_params list = {.queue = copier->queue,
@@ -128,6 +135,7 @@ static int visit_keys(copy_state *copier, key_action action)
             .queue = copier->queue, .writes = range.items, .write_count = range.count};
         const jobq_slice last = range.items[range.count - 1].key;
 
+        /* The next page starts at the smallest key after `last`, which is `last` plus a NUL. */
         range.from.n = (size_t)jobq__min((int64_t)last.n, JOBQ_KV_MAX_KEY);
         memcpy(from, last.p, range.from.n);
         from[range.from.n++] = '\0';
@@ -135,7 +143,9 @@ static int visit_keys(copy_state *copier, key_action action)
             range.items[i].value = jobq__slice(NULL, 0);
         if (action == COUNT_KEYS)
             copier->contents.records += (int64_t)range.count;
-        else if ((rc = jobq__store_kv_commit(copier->target, &commit)) < 0)
+        else
+            rc = jobq__store_kv_commit(copier->target, &commit);
+        if (rc < 0)
             break;
         jobq__batch_reset(&copier->page);
     }
@@ -271,9 +281,13 @@ static int has_job(jobq__store *store, const jobq_record *job)
     const int rc = jobq__store_find(store, job->queue, job->id, &found);
 
     jobq__batch_free(&found);
-    return rc == JOBQ_ENOTFOUND ? 0 : rc < 0 ? rc : 1;
+    if (rc == JOBQ_ENOTFOUND)
+        return 0;
+    return rc < 0 ? rc : 1;
 }
 
+/* Fails if a job was pushed directly to an unfinished copy, because emptying the target would lose
+ * it. */
 static int check_page_is_copy(copy_state *copier)
 {
     for (const jobq_record *job = copier->page.first; job; job = job->next) {
@@ -326,8 +340,10 @@ static int check_target(copy_state *copier)
     if (!(jobq__store_driver(copier->target)->features & JOBQ_FEATURE_SHARED))
         return refuse("to", copier->target, "it would be lost when this process ends");
     rc = rc ? rc : jobq__copy_read_marker(copier->target, &copier->marked_at_ms);
-    if (rc < 0 || copier->marked_at_ms)
-        return rc ? rc : visit_queues(copier, copier->target, check_queue_is_copy);
+    if (rc < 0)
+        return rc;
+    if (copier->marked_at_ms)
+        return visit_queues(copier, copier->target, check_queue_is_copy);
     if (contents.waiting + contents.dead + contents.done > 0)
         return refuse("to", copier->target, "it already has jobs; use an empty store");
     if (contents.records > 0)
@@ -414,7 +430,8 @@ static int list_abandoned_jobs(copy_state *copier)
     return rc;
 }
 
-/* A job is also listed as ready if maintenance has yet to rescue it or to end its delay. */
+/* Corrects a job that is listed as ready although maintenance has not yet recovered it from a dead
+ * worker, or ended its delay. */
 static void adjust_ready_job(const copy_state *copier, jobq_record *job)
 {
     /* Drivers do not tell whether it had started. Assuming so upholds max_crashes. */
@@ -433,8 +450,9 @@ static copy_pass choose_pass(const jobq_record *job)
 {
     if (job->unique_role == JOBQ_UNIQUE_SUCCESSOR)
         return PASS_SUCCESSORS;
-    return job->state == JOBQ_DEAD || (job->group.p && job->state != JOBQ_DONE) ? PASS_SORTED
-                                                                                : PASS_LISTED;
+    if (job->state == JOBQ_DEAD || (job->group.p && job->state != JOBQ_DONE))
+        return PASS_SORTED;
+    return PASS_LISTED;
 }
 
 /* Returns 1 if another listing of the queue copies the job, 0 if not, or an error code. */
@@ -448,38 +466,67 @@ static int is_copied_elsewhere(copy_state *copier, const jobq_record *job)
     return 0;
 }
 
+/* Adds the job's attachments (its stored steps and signals) to its record. */
+static int load_attachments(copy_state *copier, jobq_record *job)
+{
+    jobq_attachments read = {
+        .queue = copier->queue, .id = job->id, .read = true, .out = &copier->page};
+    const int rc = job->has_attachments ? jobq__store_attachments(copier->source, &read) : 0;
+
+    job->attachments = read.items;
+    job->attachment_count = read.item_count;
+    return rc;
+}
+
+/* Writes the collected jobs to the target, and empties the list. */
+static int flush_jobs(copy_state *copier, jobq_restore *restore)
+{
+    int rc;
+
+    if (restore->job_count == 0)
+        return 0;
+    rc = jobq__store_restore(copier->target, restore);
+    if (!jobq__queue_is_internal(copier->queue))
+        copier->copied += (int64_t)restore->job_count;
+    copier->progress(copier->user_data, copier->copied, copier->total);
+    restore->job_count = 0;
+    return rc;
+}
+
+/* Copies the page's jobs that belong to the current pass, in writes of about PAGE_BYTES. */
 static int copy_page(copy_state *copier)
 {
     jobq_record *jobs = jobq_batch_alloc(&copier->page, (copier->page.count + 1) * sizeof(*jobs));
     jobq_restore restore = {.queue = copier->queue, .jobs = jobs};
     size_t bytes = 0;
-    int rc = jobs ? 0 : jobq__error_nomem();
+    int rc = 0;
 
-    for (jobq_record *job = copier->page.first; job && rc >= 0; job = job->next) {
-        jobq_attachments read = {
-            .queue = copier->queue, .id = job->id, .read = true, .out = &copier->page};
+    if (!jobs)
+        return jobq__error_nomem();
+    for (jobq_record *job = copier->page.first; job && rc == 0; job = job->next) {
+        const int is_skipped = is_copied_elsewhere(copier, job);
 
-        rc = is_copied_elsewhere(copier, job);
-        if (rc == 0 && job->has_attachments)
-            rc = jobq__store_attachments(copier->source, &read);
+        if (is_skipped < 0)
+            return is_skipped;
+        if (is_skipped)
+            continue;
+
+        rc = load_attachments(copier, job);
+        if (rc < 0)
+            return rc;
         if (job->state == JOBQ_READY)
             adjust_ready_job(copier, job);
-        job->attachments = read.items;
-        job->attachment_count = read.item_count;
+        jobs[restore.job_count++] = *job;
+
         bytes += job->body.n + job->stored_result.n;
-        for (size_t i = 0; i < read.item_count; i++)
-            bytes += read.items[i].value.n;
-        if (rc == 0)
-            jobs[restore.job_count++] = *job;
-        if (rc >= 0 && restore.job_count > 0 && (bytes >= PAGE_BYTES || !job->next)) {
-            rc = jobq__store_restore(copier->target, &restore);
-            copier->copied +=
-                jobq__queue_is_internal(copier->queue) ? 0 : (int64_t)restore.job_count;
-            copier->progress(copier->user_data, copier->copied, copier->total);
-            restore.job_count = bytes = 0;
+        for (size_t i = 0; i < job->attachment_count; i++)
+            bytes += job->attachments[i].value.n;
+        if (bytes >= PAGE_BYTES) {
+            rc = flush_jobs(copier, &restore);
+            bytes = 0;
         }
     }
-    return rc < 0 ? rc : 0;
+    return rc < 0 ? rc : flush_jobs(copier, &restore);
 }
 
 static int copy_entries(copy_state *copier, const jobq_journal_entry *entries, size_t count)
@@ -565,10 +612,12 @@ static int finish_target(copy_state *copier)
                                    .ttl_ms = pause->until_ms ? pause->until_ms - source.now_ms : 0,
                                    .attribution = pause->attribution});
     }
+
     jobq__batch_reset(&copier->page);
     rc = rc ? rc : jobq__store_deferred_queues(copier->source, &copier->page);
     rc = rc ? rc : jobq__txn_run(copier->target, JOBQ__INDEX_QUEUE, delete_marker, NULL);
-    /* Redis does not look for deferred pushes, so new ones could overtake. */
+    /* Pushes from applications' transactions may still be in the journals. A Redis target does not
+     * look for them before a new push, so they are applied now to keep their place. */
     for (const jobq_record *record = copier->page.first; record && rc == 0; record = record->next)
         jobq__coordinator_catch_up(copier->target, record->queue, CLAIM_MS);
     return rc || is_paused ? rc

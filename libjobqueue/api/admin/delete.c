@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes jobs by id. Each job is deleted atomically, so an interrupted call can safely be
- * repeated.
+ * Deletes jobs by id ("jobqueue forget ID..."). Each job is deleted atomically, so an interrupted
+ * call can safely be repeated. The steps are:
  *
- * One store call changes all plain jobs. Members of flows and jobs with steps are then examined one
- * by one, and changed by a second call, unless they have pending undos or have run in between.
+ * 1. One store call deletes all plain jobs: those without steps that are in no flow (a chain, batch
+ *    or graph).
+ * 2. The other jobs are read one by one. A job stays if it has pending undos, that is, steps that
+ *    may still have to be compensated. A second call deletes the rest, unless they have run since.
+ * 3. Ids that were not found may belong to done jobs. These are deleted with their summaries, the
+ *    short records of which the history consists.
+ * 4. The id of a flow stands for its dead jobs.
  */
 #include "api/admin/delete.h"
 
@@ -27,30 +32,32 @@ enum { IS_DUPLICATE = 1, IS_FLOW = 2 };
 typedef struct {
     jobq_slice id;
     int result;       /* JOBQ_EPENDING until the job has been handled */
-    jobq_slice queue; /* set if its coordinator has to learn about the deletion */
+    jobq_slice queue; /* set if a flow or child jobs have to learn about the deletion */
     bool may_be_done; /* it was not found in another state, so it may have a summary */
-    int64_t fence;    /* when it was examined */
-} target;
+    int64_t fence;    /* its delivery number when it was read, which shows if it has run since */
+} deletion_target;
 
 typedef struct {
     jobq_queue *queue;
     jobq_update_params update;
-    target *targets, **sorted; /* in the caller's order, and sorted by id without duplicates */
+    deletion_target *targets,
+        **sorted; /* in the caller's order, and sorted by id without duplicates */
     size_t count, distinct;
     jobq_slice *ids; /* the array of update.ids */
-    int64_t *fences; /* likewise */
+    int64_t *fences; /* the array of update.fences */
     bool without_undo;
     jobq_batch memory;
 } deletion;
 
 static int compare_id(const void *id, const void *element)
 {
-    return jobq__slice_compare(*(const jobq_slice *)id, (*(target *const *)element)->id);
+    return jobq__slice_compare(*(const jobq_slice *)id, (*(deletion_target *const *)element)->id);
 }
 
 static int compare_targets(const void *left, const void *right)
 {
-    const target *a = *(target *const *)left, *b = *(target *const *)right;
+    const deletion_target *a = *(deletion_target *const *)left,
+                          *b = *(deletion_target *const *)right;
     const int order = jobq__slice_compare(a->id, b->id);
 
     return order ? order : (a > b) - (a < b);
@@ -58,20 +65,21 @@ static int compare_targets(const void *left, const void *right)
 
 static int add_targets(deletion *bulk, const char *const *ids, size_t n)
 {
-    bulk->targets = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(target));
-    bulk->sorted = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(target *));
+    bulk->targets = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(deletion_target));
+    bulk->sorted = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(deletion_target *));
     bulk->update.ids = bulk->ids = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(jobq_slice));
     bulk->update.results = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int));
     bulk->fences = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int64_t));
     if (!bulk->targets || !bulk->fences || !bulk->sorted || !bulk->ids || !bulk->update.results)
         return jobq__error_nomem();
     for (; bulk->count < n; bulk->count++) {
-        target *t = bulk->sorted[bulk->count] = &bulk->targets[bulk->count];
+        deletion_target *target = &bulk->targets[bulk->count];
 
-        t->id = jobq__slice_text(ids[bulk->count] ? ids[bulk->count] : "");
-        t->result = jobq_id_is_flow(t->id.p, t->id.n) ? IS_FLOW : JOBQ_EPENDING;
+        target->id = jobq__slice_text(ids[bulk->count] ? ids[bulk->count] : "");
+        target->result = jobq_id_is_flow(target->id.p, target->id.n) ? IS_FLOW : JOBQ_EPENDING;
+        bulk->sorted[bulk->count] = target;
     }
-    qsort(bulk->sorted, n, sizeof(target *), compare_targets);
+    qsort(bulk->sorted, n, sizeof(deletion_target *), compare_targets);
     for (size_t i = 0; i < n; i++)
         if (i > 0 && jobq__slice_equal(bulk->sorted[i]->id, bulk->sorted[bulk->distinct - 1]->id))
             bulk->sorted[i]->result = IS_DUPLICATE;
@@ -80,7 +88,9 @@ static int add_targets(deletion *bulk, const char *const *ids, size_t n)
     return 0;
 }
 
-static int update_pending(const deletion *bulk, unsigned states, bool only_plain)
+/* Asks the store to delete the targets that have no result yet, and records its answers. With
+ * `only_plain`, it answers JOBQ_EPENDING for the jobs that are not plain. */
+static int delete_pending(const deletion *bulk, unsigned states, bool only_plain)
 {
     jobq_update_params update = bulk->update;
     int rc;
@@ -101,69 +111,75 @@ static int update_pending(const deletion *bulk, unsigned states, bool only_plain
     return rc;
 }
 
-/* The links to child jobs are deleted with their parent, so the children are withdrawn first. A
- * parent that starts in between reopens them. */
-static void withdraw_children(deletion *bulk, target *t, const jobq_record *record)
+/* Cancels the job's child jobs. This comes first, because the links to them are deleted with their
+ * parent. A parent that starts in between restarts them. */
+static void withdraw_children(deletion *bulk, deletion_target *target, const jobq_record *record)
 {
     const jobq__cancelled_job job = jobq__cancelled_job_of(record);
 
-    if (jobq__calls_withdraw(bulk->queue->store, &job, t->id, /* hard */ false) || job.is_journaled)
-        t->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
+    if (jobq__calls_withdraw(bulk->queue->store, &job, target->id, /* hard */ false) ||
+        job.is_journaled)
+        target->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
 }
 
-static int prepare_deletion(deletion *bulk, target *t, unsigned states)
+static int prepare_deletion(deletion *bulk, deletion_target *target, unsigned states)
 {
     jobq_batch found = {0};
     jobq__undos undos = {0};
-    int rc = jobq__store_find(bulk->queue->store, jobq__slice(NULL, 0), t->id, &found);
+    int rc = jobq__store_find(bulk->queue->store, jobq__slice(NULL, 0), target->id, &found);
     const jobq_record *job = rc == 0 ? found.first : NULL;
 
     if (job && job->state != JOBQ_DONE && !bulk->without_undo)
         rc = jobq__undos_read(bulk->queue->store, job, &found, &undos);
     if (!job || job->state == JOBQ_RESERVED || !(states & JOBQ_STATE_BIT(job->state))) {
-        t->result = JOBQ_ENOTFOUND;
+        target->result = JOBQ_ENOTFOUND;
     } else if (undos.pending > 0) {
-        t->result = JOBQ_EINCOMPLETE;
+        target->result = JOBQ_EINCOMPLETE;
     } else if (rc == 0) {
-        t->fence = job->fence;
+        target->fence = job->fence;
         if (!bulk->update.dry_run)
-            withdraw_children(bulk, t, job);
+            withdraw_children(bulk, target, job);
     }
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-/* A queue may have no worker to tell the flows of its deleted jobs. */
+/* Lets the flows of the deleted jobs advance now, because their queues may have no worker. */
 static void catch_up_queues(const deletion *bulk)
 {
     jobq_slice previous = {0};
 
-    for (const target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
-        if (t->queue.p && !jobq__slice_equal(t->queue, previous)) {
-            jobq__coordinator_catch_up(bulk->queue->store, t->queue, JOBQ__CATCH_UP_MS);
-            previous = t->queue;
+    for (const deletion_target *target = bulk->targets; target < bulk->targets + bulk->count;
+         target++)
+        if (target->queue.p && !jobq__slice_equal(target->queue, previous)) {
+            jobq__coordinator_catch_up(bulk->queue->store, target->queue, JOBQ__CATCH_UP_MS);
+            previous = target->queue;
         }
 }
 
 static int delete_jobs(deletion *bulk, unsigned states)
 {
-    int rc = update_pending(bulk, states, /* only_plain */ true);
+    int rc = delete_pending(bulk, states, /* only_plain */ true);
 
-    for (target *t = bulk->targets; t < bulk->targets + bulk->count && rc == 0; t++)
-        if (t->result == JOBQ_EPENDING)
-            rc = prepare_deletion(bulk, t, states);
-    if (rc == 0 && (rc = update_pending(bulk, states, /* only_plain */ false)) == 0)
+    for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count && rc == 0;
+         target++)
+        if (target->result == JOBQ_EPENDING)
+            rc = prepare_deletion(bulk, target, states);
+    if (rc == 0)
+        rc = delete_pending(bulk, states, /* only_plain */ false);
+    if (rc == 0)
         catch_up_queues(bulk);
     return rc;
 }
 
 /* ---- done jobs ------------------------------------------------------------------------------- */
 
+/* Returns whether to delete the summary, and counts its job as found. */
 static int select_summary(void *context, const jobq__ended_attempt *summary)
 {
     const deletion *bulk = context;
-    target **found =
-        bsearch(&summary->id, bulk->sorted, bulk->distinct, sizeof(target *), compare_id);
+    deletion_target **found =
+        bsearch(&summary->id, bulk->sorted, bulk->distinct, sizeof(deletion_target *), compare_id);
 
     if (!found || !(*found)->may_be_done)
         return 0;
@@ -184,9 +200,9 @@ static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queu
     if (jobq__check_id(id.p, id.n) < 0)
         return 1;
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
-    for (const jobq_record *r = queues->first; r; r = r->next, i++)
-        if (found.first ? jobq__slice_equal(found.first->queue, r->queue)
-                        : jobq__id_has_queue_tag(id, r->queue))
+    for (const jobq_record *listed = queues->first; listed; listed = listed->next, i++)
+        if (found.first ? jobq__slice_equal(found.first->queue, listed->queue)
+                        : jobq__id_has_queue_tag(id, listed->queue))
             is_known = marks[i] = true;
     jobq__batch_free(&found);
     return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : is_known;
@@ -194,8 +210,9 @@ static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queu
 
 static bool has_missing_job(const deletion *bulk)
 {
-    for (const target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
-        if (t->may_be_done && t->result == JOBQ_ENOTFOUND)
+    for (const deletion_target *target = bulk->targets; target < bulk->targets + bulk->count;
+         target++)
+        if (target->may_be_done && target->result == JOBQ_ENOTFOUND)
             return true;
     return false;
 }
@@ -214,10 +231,13 @@ static int delete_done_in(deletion *bulk, const jobq_batch *queues)
             knows_queues = mark_queues(store, bulk->targets[i].id, queues, marks);
     if (knows_queues < 0)
         return knows_queues;
-    rc = update_pending(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
-    for (const jobq_record *r = queues->first; r && rc == 0 && knows_queues; r = r->next)
+
+    rc = delete_pending(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
+    for (const jobq_record *listed = queues->first; listed && rc == 0 && knows_queues;
+         listed = listed->next)
         if (*marks++)
-            rc = jobq__summaries_delete(store, r->queue, select_summary, bulk);
+            rc = jobq__summaries_delete(store, listed->queue, select_summary, bulk);
+
     /* A job that is not in the queue of its id may have been moved. */
     if (rc == 0 && (!knows_queues || has_missing_job(bulk)))
         rc = jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
@@ -231,10 +251,10 @@ static int delete_done(deletion *bulk)
     bool has_any = false;
     int rc;
 
-    for (target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
-        if (t->result == JOBQ_ENOTFOUND) {
-            t->result = JOBQ_EPENDING;
-            has_any = t->may_be_done = true;
+    for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count; target++)
+        if (target->result == JOBQ_ENOTFOUND) {
+            target->result = JOBQ_EPENDING;
+            has_any = target->may_be_done = true;
         }
     if (!has_any)
         return 0;
@@ -260,9 +280,12 @@ static int delete_members(void *context, jobq_update_params *page)
     const char **ids = jobq_batch_alloc(&members.memory, (page->count + 1) * sizeof(*ids));
     int rc = ids ? 0 : JOBQ_ENOMEM;
 
-    for (size_t i = 0; i < page->count && rc == 0; i++)
-        if (!(ids[i] = jobq__arena_copy(&members.memory.arena, page->ids[i].p, page->ids[i].n)))
+    for (size_t i = 0; i < page->count && rc == 0; i++) {
+        ids[i] = jobq__arena_copy(&members.memory.arena, page->ids[i].p, page->ids[i].n);
+        if (!ids[i])
             rc = JOBQ_ENOMEM;
+    }
+
     rc = rc < 0 ? jobq__error_nomem() : add_targets(&members, ids, page->count);
     rc = rc < 0 ? rc : delete_jobs(&members, page->states);
     for (size_t i = 0; i < members.count && rc == 0; i++) {
@@ -275,14 +298,14 @@ static int delete_members(void *context, jobq_update_params *page)
 }
 
 /* Returns the number of affected jobs or an error code. */
-static int64_t delete_flow(const deletion *bulk, target *t)
+static int64_t delete_flow(const deletion *bulk, deletion_target *target)
 {
     flow_deletion flow = {.bulk = bulk};
     const int64_t affected =
-        jobq__flow_update(bulk->queue, t->id, bulk->update, delete_members, &flow);
+        jobq__flow_update(bulk->queue, target->id, bulk->update, delete_members, &flow);
 
     if (*flow.kept_id)
-        t->result = JOBQ_EINCOMPLETE;
+        target->result = JOBQ_EINCOMPLETE;
     return affected;
 }
 
@@ -304,16 +327,21 @@ static int64_t collect_results(const deletion *bulk, int *results)
     int64_t total = 0;
 
     for (size_t i = 0; i < bulk->count; i++) {
-        target *t = &bulk->targets[i];
-        const int64_t affected = t->result == IS_FLOW ? delete_flow(bulk, t) : t->result == 0;
+        deletion_target *target = &bulk->targets[i];
+        const int64_t affected =
+            target->result == IS_FLOW ? delete_flow(bulk, target) : target->result == 0;
 
         if (affected < 0)
             return affected;
         total += affected;
-        if (results)
-            results[i] = t->result < 0                           ? t->result
-                         : affected || t->result == IS_DUPLICATE ? 0
-                                                                 : JOBQ_ENOTFOUND;
+        if (!results)
+            continue;
+        if (target->result < 0)
+            results[i] = target->result;
+        else if (affected > 0 || target->result == IS_DUPLICATE)
+            results[i] = 0;
+        else
+            results[i] = JOBQ_ENOTFOUND;
     }
     jobq__error_clear();
     return total;

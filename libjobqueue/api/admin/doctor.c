@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Diagnostic checks that work on every store. Each driver adds its own checks, such as durability,
+ * Implements "jobqueue doctor": checks of the connection, clock, schema, leases, workers, pauses,
+ * schedules and flows. Each check reports "findings", which consist of a severity, a text and
+ * advice. The checks here work on every store. Each driver adds its own, such as durability,
  * eviction and disk space.
  */
 #include <inttypes.h>
@@ -43,12 +45,12 @@ typedef struct {
     int64_t slowest_us, skew_ms, uncertainty_ms;
     jobq_workers *workers;
     jobq_limits *paused_queues;
-} doctor;
+} doctor_run;
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
 JOBQ_PRINTF(5, 6)
-static void report_finding(doctor *d, jobq_finding_severity severity, const char *check,
+static void report_finding(doctor_run *run, jobq_finding_severity severity, const char *check,
                            const char *advice, const char *fmt, ...)
 {
     char text[1400];
@@ -58,17 +60,17 @@ static void report_finding(doctor *d, jobq_finding_severity severity, const char
     va_start(args, fmt);
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
-    d->problems += severity == JOBQ_FINDING_PROBLEM;
-    d->found(d->user_data, &finding);
+    run->problems += severity == JOBQ_FINDING_PROBLEM;
+    run->found(run->user_data, &finding);
 }
 
 /* Advice about a server or its log does not apply to a file-based store. */
-static bool is_file(const doctor *d)
+static bool is_file(const doctor_run *run)
 {
-    return jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_FILE;
+    return jobq__store_driver(run->queue->store)->features & JOBQ_FEATURE_FILE;
 }
 
-static const char *advice_for(const doctor *d, const struct jobq_error *error)
+static const char *advice_for(const doctor_run *run, const struct jobq_error *error)
 {
     static const char check_file[] =
         "make the file and its directory writable, check that the disk is not full or read-only, "
@@ -91,18 +93,19 @@ static const char *advice_for(const doctor *d, const struct jobq_error *error)
     if (error->flags & JOBQ__FATAL)
         return check_dsn;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(advice_by_code); i++)
-        if (advice_by_code[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
+        if (advice_by_code[i].code == error->code &&
+            !(is_file(run) && error->code == JOBQ_ECONNECT))
             return advice_by_code[i].text;
-    return is_file(d) ? check_file : "check the server's log";
+    return is_file(run) ? check_file : "check the server's log";
 }
 
 /* Reports the last error as a finding, preserves it and returns `rc`. */
-static int report_error(doctor *d, const char *check, int rc)
+static int report_error(doctor_run *run, const char *check, int rc)
 {
     struct jobq_error saved;
 
     jobq__error_save(&saved);
-    report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &saved), "%s",
+    report_finding(run, JOBQ_FINDING_PROBLEM, check, advice_for(run, &saved), "%s",
                    jobq_error_message(jobq_error_last()));
     jobq__error_restore(&saved);
     return rc;
@@ -111,7 +114,7 @@ static int report_error(doctor *d, const char *check, int rc)
 /* ---- connection, clock ----------------------------------------------------------------------- */
 
 /* Measures latency and clock skew. The fastest round trip gives the tightest bound on the skew. */
-static int measure_round_trips(doctor *d)
+static int measure_round_trips(doctor_run *run)
 {
     int64_t best_us = INT64_MAX, started, elapsed_us, wall, now;
     int rc;
@@ -119,99 +122,100 @@ static int measure_round_trips(doctor *d)
     for (int i = 0; i < PING_COUNT; i++) {
         wall = jobq__clock_wall_ms();
         started = jobq__clock_mono_us();
-        rc = jobq__store_now(d->queue->store, &now);
+        rc = jobq__store_now(run->queue->store, &now);
         if (rc < 0)
             return rc;
         elapsed_us = jobq__clock_mono_us() - started;
-        d->slowest_us = elapsed_us > d->slowest_us ? elapsed_us : d->slowest_us;
+        run->slowest_us = elapsed_us > run->slowest_us ? elapsed_us : run->slowest_us;
         if (elapsed_us < best_us) {
             best_us = elapsed_us;
-            d->uncertainty_ms = elapsed_us / 2000 + 1; /* half the round trip, rounded up */
-            d->skew_ms = now - wall - elapsed_us / 2000;
+            run->uncertainty_ms = elapsed_us / 2000 + 1; /* half the round trip, rounded up */
+            run->skew_ms = now - wall - elapsed_us / 2000;
         }
     }
     return 0;
 }
 
-static int check_connection(doctor *d)
+static int check_connection(doctor_run *run)
 {
     int64_t now;
-    int rc = jobq__store_now(d->queue->store, &now); /* connects */
+    int rc = jobq__store_now(run->queue->store, &now); /* connects */
 
-    rc = rc < 0 ? rc : measure_round_trips(d);
+    rc = rc < 0 ? rc : measure_round_trips(run);
     if (rc < 0)
-        return report_error(d, "connection", jobq__count_if_failed(d->queue, rc));
-    report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
+        return report_error(run, "connection", jobq__count_if_failed(run->queue, rc));
+    report_finding(run, JOBQ_FINDING_OK, "connection", NULL,
                    "%s is reachable; the slowest of %d round trips took %.3f ms",
-                   jobq_queue_dsn(d->queue), PING_COUNT, (double)d->slowest_us / 1000);
+                   jobq_queue_dsn(run->queue), PING_COUNT, (double)run->slowest_us / 1000);
     return 0;
 }
 
-static void check_clock(doctor *d)
+static void check_clock(doctor_run *run)
 {
-    int64_t skew = d->skew_ms < 0 ? -d->skew_ms : d->skew_ms;
-    bool is_skewed = skew > d->uncertainty_ms + SKEW_NOTE_MS,
-         is_severe = skew > d->uncertainty_ms + SKEW_PROBLEM_MS;
+    const int64_t skew = run->skew_ms < 0 ? -run->skew_ms : run->skew_ms;
+    jobq_finding_severity severity = JOBQ_FINDING_OK;
+    const char *advice = NULL;
 
-    if (jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_HOST_CLOCK)
-        report_finding(d, JOBQ_FINDING_OK, "clock", NULL, "the store uses this host's clock");
-    else
-        report_finding(
-            d,
-            is_severe   ? JOBQ_FINDING_PROBLEM
-            : is_skewed ? JOBQ_FINDING_NOTE
-                        : JOBQ_FINDING_OK,
-            "clock",
-            is_skewed
-                ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, "
-                  "but absolute times and displayed timestamps are"
-                : NULL,
-            "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
-            d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
+    if (jobq__store_driver(run->queue->store)->features & JOBQ_FEATURE_HOST_CLOCK) {
+        report_finding(run, JOBQ_FINDING_OK, "clock", NULL, "the store uses this host's clock");
+        return;
+    }
+
+    if (skew > run->uncertainty_ms + SKEW_NOTE_MS) {
+        severity = JOBQ_FINDING_NOTE;
+        advice = "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, "
+                 "but absolute times and displayed timestamps are";
+    }
+    if (skew > run->uncertainty_ms + SKEW_PROBLEM_MS)
+        severity = JOBQ_FINDING_PROBLEM;
+    report_finding(run, severity, "clock", advice,
+                   "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
+                   run->skew_ms < 0 ? "behind" : "ahead of", run->uncertainty_ms);
 }
 
 /* ---- schema, lease --------------------------------------------------------------------------- */
 
-static void check_schema(doctor *d)
+static void check_schema(doctor_run *run)
 {
-    if (jobq_queue_workers(d->queue, &d->workers) < 0) {
-        report_finding(d, JOBQ_FINDING_PROBLEM, "schema",
+    if (jobq_queue_workers(run->queue, &run->workers) < 0) {
+        report_finding(run, JOBQ_FINDING_PROBLEM, "schema",
                        "run \"jobqueue migrate\" as a user who is allowed to change the schema",
                        "%s", jobq_error_message(jobq_error_last()));
         return;
     }
-    report_finding(d, JOBQ_FINDING_OK, "schema", NULL,
+    report_finding(run, JOBQ_FINDING_OK, "schema", NULL,
                    "the schema is up to date for libjobqueue %s", jobq_version());
 }
 
 /* A worker renews its lease after a third of its length. A failed renewal must be retried within
  * the remaining two thirds, on a connection that also carries all other traffic. */
-static void check_lease(doctor *d)
+static void check_lease(doctor_run *run)
 {
-    const int64_t timeout = d->queue->conf->s.read_timeout_ms;
-    size_t n = jobq_workers_count(d->workers);
+    const int64_t timeout = run->queue->conf->s.read_timeout_ms;
+    size_t n = jobq_workers_count(run->workers);
     const char *which = n ? "the shortest" : "the default";
     int64_t lease = n ? INT64_MAX : DEFAULT_LEASE_MS, worker_lease;
 
     for (size_t i = 0; i < n; i++) {
-        worker_lease = jobq_workers_get(d->workers, i)->lease_ms;
+        worker_lease = jobq_workers_get(run->workers, i)->lease_ms;
         lease = worker_lease < lease ? worker_lease : lease;
     }
-    if (d->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
+
+    if (run->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
         report_finding(
-            d, JOBQ_FINDING_PROBLEM, "lease",
+            run, JOBQ_FINDING_PROBLEM, "lease",
             "increase the workers' --lease, or reduce the latency between workers and store",
             "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d "
             "round trips is likely to expire",
-            which, (double)lease / 1000, (double)d->slowest_us / 1e6, MIN_ROUND_TRIPS);
+            which, (double)lease / 1000, (double)run->slowest_us / 1e6, MIN_ROUND_TRIPS);
     else if (timeout * 2 > lease)
         report_finding(
-            d, JOBQ_FINDING_NOTE, "lease",
+            run, JOBQ_FINDING_NOTE, "lease",
             "decrease read_timeout, or increase the workers' --lease",
             "%s lease is %.10g s; it may expire if one call blocks for read_timeout (%.10g s)",
             which, (double)lease / 1000, (double)timeout / 1000);
     else
-        report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
+        report_finding(run, JOBQ_FINDING_OK, "lease", NULL,
                        "%s lease is %.10g s and is renewed after a third of that time", which,
                        (double)lease / 1000);
 }
@@ -221,11 +225,11 @@ static void check_lease(doctor *d)
 enum { ATTRIBUTION_SIZE = 600 };
 
 /* Returns a suffix such as "; set by ada@web-1 5 min ago: disk full". `pause` may be NULL. */
-static const char *format_attribution(const doctor *d, const jobq_limit *pause,
+static const char *format_attribution(const doctor_run *run, const jobq_limit *pause,
                                       char out[ATTRIBUTION_SIZE])
 {
     const jobq_attribution a = pause ? pause->attribution : (jobq_attribution){0};
-    const int64_t minutes = (jobq__clock_wall_ms() + d->skew_ms - a.set_at_ms) / 60000;
+    const int64_t minutes = (jobq__clock_wall_ms() + run->skew_ms - a.set_at_ms) / 60000;
 
     if (!a.set_by)
         return "";
@@ -235,48 +239,48 @@ static const char *format_attribution(const doctor *d, const jobq_limit *pause,
     return out;
 }
 
-static int check_job_pauses(doctor *d)
+static int check_job_pauses(doctor_run *run)
 {
     char text[ATTRIBUTION_SIZE];
-    const jobq_limit *p;
+    const jobq_limit *pause;
     jobq_limits *pauses;
-    const int rc = jobq_queue_pauses(d->queue, /* name */ NULL, 0, &pauses);
+    const int rc = jobq_queue_pauses(run->queue, /* name */ NULL, 0, &pauses);
 
     if (rc < 0)
-        return report_error(d, "paused", rc);
-    for (size_t i = 0; (p = jobq_limits_get(pauses, i)) != NULL; i++) {
+        return report_error(run, "paused", rc);
+    for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
         static const char *const options[] = {"name", "tag", "arg", "group"};
-        const char *const values[] = {p->name, p->tag, p->arg, p->group};
+        const char *const values[] = {pause->name, pause->tag, pause->arg, pause->group};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
             if (values[k])
-                report_finding(d, JOBQ_FINDING_NOTE, "paused",
+                report_finding(run, JOBQ_FINDING_NOTE, "paused",
                                "run \"jobqueue resume\" with the queue's name and that option",
-                               "queue \"%s\" is paused for --%s=%s%s", p->queue, options[k],
-                               values[k], format_attribution(d, p, text));
+                               "queue \"%s\" is paused for --%s=%s%s", pause->queue, options[k],
+                               values[k], format_attribution(run, pause, text));
     }
     jobq_limits_free(pauses);
     return 0;
 }
 
-static int check_worker_pauses(doctor *d)
+static int check_worker_pauses(doctor_run *run)
 {
     char text[ATTRIBUTION_SIZE], advice[200];
-    const jobq_limit *p;
+    const jobq_limit *pause;
     jobq_limits *pauses;
-    const int rc = jobq_queue_paused_workers(d->queue, &pauses);
+    const int rc = jobq_queue_paused_workers(run->queue, &pauses);
 
     if (rc < 0)
-        return report_error(d, "paused", rc);
-    for (size_t i = 0; (p = jobq_limits_get(pauses, i)) != NULL; i++) {
+        return report_error(run, "paused", rc);
+    for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
         int count = 0;
 
-        for (size_t k = 0; k < jobq_workers_count(d->workers); k++)
-            count += jobq__target_covers(p->worker, jobq_workers_get(d->workers, k)->id);
-        jobq__format(advice, sizeof(advice), "run \"jobqueue resume --worker=%s\"", p->worker);
-        report_finding(d, JOBQ_FINDING_NOTE, "paused", advice,
-                       "%s is paused, with %d live worker%s%s", p->worker, count,
-                       jobq__plural(count), format_attribution(d, p, text));
+        for (size_t k = 0; k < jobq_workers_count(run->workers); k++)
+            count += jobq__target_covers(pause->worker, jobq_workers_get(run->workers, k)->id);
+        jobq__format(advice, sizeof(advice), "run \"jobqueue resume --worker=%s\"", pause->worker);
+        report_finding(run, JOBQ_FINDING_NOTE, "paused", advice,
+                       "%s is paused, with %d live worker%s%s", pause->worker, count,
+                       jobq__plural(count), format_attribution(run, pause, text));
     }
     jobq_limits_free(pauses);
     return 0;
@@ -306,7 +310,7 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
 
 /* Reports jobs that were postponed for lack of a handler and that no live worker can run. They are
  * delayed by at most a minute, so only the first page of delayed jobs is inspected. */
-static int check_handlers(doctor *d, const char *queue)
+static int check_handlers(doctor_run *run, const char *queue)
 {
     const jobq_info *first = NULL;
     size_t n = 0;
@@ -315,21 +319,21 @@ static int check_handlers(doctor *d, const char *queue)
                                       .state = JOBQ_DELAYED,
                                       .limit = SAMPLE_SIZE,
                                       .keys_only = true};
-    int rc = jobq__list_read(d->queue, &delayed, &list);
+    int rc = jobq__list_read(run->queue, &delayed, &list);
 
     if (rc < 0)
-        return report_error(d, "handlers", rc);
+        return report_error(run, "handlers", rc);
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         const jobq_info *info = jobq_list_get(list, i);
 
-        if (!jobq_info_number(info, JOBQ_INFO_SNOOZED) || has_handler(d->workers, queue, info))
+        if (!jobq_info_number(info, JOBQ_INFO_SNOOZED) || has_handler(run->workers, queue, info))
             continue;
         first = first ? first : info;
         n++;
     }
     if (first)
         report_finding(
-            d, JOBQ_FINDING_PROBLEM, "handlers",
+            run, JOBQ_FINDING_PROBLEM, "handlers",
             "start a worker with that handler; the jobs are marked dead after "
             "--unknown-handler-timeout",
             "queue \"%s\" has %zu%s job%s for which no live worker has a handler; the first is "
@@ -344,7 +348,7 @@ static int check_handlers(doctor *d, const char *queue)
 enum { LARGE_PAYLOAD_BYTES = 100000, PAYLOAD_PAGE = 25 };
 
 typedef struct {
-    doctor *doctor;
+    doctor_run *run;
     const char *queue;
     jobq__buf reported; /* job names, one per line */
     size_t jobs;        /* inspected in the current state */
@@ -354,32 +358,32 @@ typedef struct {
  * because a store may read the payloads internally. */
 static int report_large_payloads(void *context, const jobq_batch *page)
 {
-    payload_check *c = context;
+    payload_check *sample = context;
     bool has_large = false;
     char advice[300];
 
     jobq__format(advice, sizeof(advice),
                  "pass a reference instead of the data; \"jobqueue jobs --queue=%s "
                  "--larger-than=%d\" lists such jobs",
-                 c->queue, LARGE_PAYLOAD_BYTES);
+                 sample->queue, LARGE_PAYLOAD_BYTES);
     for (const jobq_record *job = page->first; job; job = job->next) {
         if (job->omitted_bytes <= LARGE_PAYLOAD_BYTES)
             continue;
         has_large = true;
-        if (jobq__lines_contain(jobq__slice(c->reported.p, c->reported.n), job->name.p,
+        if (jobq__lines_contain(jobq__slice(sample->reported.p, sample->reported.n), job->name.p,
                                 job->name.n))
             continue;
-        jobq__buf_addf(&c->reported, "%s\n", (const char *)job->name.p);
-        report_finding(c->doctor, JOBQ_FINDING_NOTE, "payloads", advice,
+        jobq__buf_addf(&sample->reported, "%s\n", (const char *)job->name.p);
+        report_finding(sample->run, JOBQ_FINDING_NOTE, "payloads", advice,
                        "\"%s\" in queue \"%s\" has large payloads, such as %zu kB in job \"%s\"",
-                       jobq_display_name(job->name.p), c->queue, job->omitted_bytes / 1000,
+                       jobq_display_name(job->name.p), sample->queue, job->omitted_bytes / 1000,
                        (const char *)job->id.p);
     }
-    c->jobs += page->count;
-    return has_large || c->jobs >= SAMPLE_SIZE;
+    sample->jobs += page->count;
+    return has_large || sample->jobs >= SAMPLE_SIZE;
 }
 
-static int check_payloads(doctor *d, const char *queue, const int64_t *stats)
+static int check_payloads(doctor_run *run, const char *queue, const int64_t *stats)
 {
     const int64_t counts[JOBQ_STATES] = {[JOBQ_READY] = stats[JOBQ_STAT_READY],
                                          [JOBQ_DELAYED] = stats[JOBQ_STAT_DELAYED],
@@ -389,25 +393,25 @@ static int check_payloads(doctor *d, const char *queue, const int64_t *stats)
                                          [JOBQ_DONE] = 1 /* not counted */};
     jobq_list_params list = {
         .queue = jobq__slice_text(queue), .limit = PAYLOAD_PAGE, .omits_large = true};
-    payload_check c = {.doctor = d, .queue = queue};
+    payload_check sample = {.run = run, .queue = queue};
     int rc = 0;
 
     for (; list.state < JOBQ_STATES && rc >= 0; list.state++) {
-        c.jobs = 0;
+        sample.jobs = 0;
         if (counts[list.state] > 0)
-            rc = jobq__list_each_page(d->queue->store, list, report_large_payloads, &c);
+            rc = jobq__list_each_page(run->queue->store, list, report_large_payloads, &sample);
     }
-    jobq__buf_free(&c.reported);
-    return rc < 0 ? report_error(d, "payloads", rc) : 0;
+    jobq__buf_free(&sample.reported);
+    return rc < 0 ? report_error(run, "payloads", rc) : 0;
 }
 
 /* A full queue is only a note, because the backpressure may be intended. */
-static void check_capacity(doctor *d, const char *name, const int64_t *stats)
+static void check_capacity(doctor_run *run, const char *name, const int64_t *stats)
 {
     const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
 
     if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
-        report_finding(d, JOBQ_FINDING_NOTE, "capacity",
+        report_finding(run, JOBQ_FINDING_NOTE, "capacity",
                        "start more workers, delete dead jobs, or increase the limit "
                        "with \"jobqueue capacity\"",
                        "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64
@@ -417,111 +421,112 @@ static void check_capacity(doctor *d, const char *name, const int64_t *stats)
 }
 
 /* Flows that span several queues rely on numbered messages between those queues. */
-static void check_flow_messages(doctor *d, const char *name)
+static void check_flow_messages(doctor_run *run, const char *name)
 {
     jobq__outbox_health health;
 
-    if (jobq__outbox_inspect(d->queue->store, jobq__slice_text(name), &health) < 0)
+    if (jobq__outbox_inspect(run->queue->store, jobq__slice_text(name), &health) < 0)
         return; /* the other checks report a store that cannot be read */
     if (health.lost > 0)
-        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+        report_finding(run, JOBQ_FINDING_PROBLEM, "flows",
                        "the store has lost writes, for example in a failover; run \"jobqueue "
                        "flows\" and look for flows that do not finish",
                        "queue \"%s\" never received %" PRId64 " message%s from other queues", name,
                        health.lost, jobq__plural(health.lost));
     if (health.undelivered_ms > WAIT_TOO_LONG_MS)
-        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+        report_finding(run, JOBQ_FINDING_PROBLEM, "flows",
                        "start a worker for this queue, and check that the store accepts writes",
                        "queue \"%s\" has had a message for another queue for %" PRId64 " s", name,
                        health.undelivered_ms / 1000);
 }
 
-static int read_stats(const doctor *d, const char *name, int64_t *stats_out)
+static int read_stats(const doctor_run *run, const char *name, int64_t *stats_out)
 {
-    if (d->get_stats && d->get_stats(d->user_data, name, stats_out))
+    if (run->get_stats && run->get_stats(run->user_data, name, stats_out))
         return 0;
-    return jobq_queue_stats(d->queue, name, strlen(name), stats_out);
+    return jobq_queue_stats(run->queue, name, strlen(name), stats_out);
 }
 
-static int check_queue(doctor *d, const char *name)
+static int check_queue(doctor_run *run, const char *name)
 {
     char text[ATTRIBUTION_SIZE];
     int64_t stats[JOBQ_STATS], age, waiting;
     char advice[300];
-    int rc = read_stats(d, name, stats);
+    int rc = read_stats(run, name, stats);
 
     if (rc < 0)
-        return report_error(d, "workers", rc);
+        return report_error(run, "workers", rc);
     age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     if (stats[JOBQ_STAT_PAUSED])
-        report_finding(d, JOBQ_FINDING_NOTE, "paused",
-                       "run \"jobqueue resume\" with the queue's name or with --all",
-                       "queue \"%s\" is paused with %" PRId64 " waiting job%s%s", name, waiting,
-                       jobq__plural(waiting),
-                       format_attribution(d, jobq_limits_find_pause(d->paused_queues, name), text));
-    check_capacity(d, name, stats);
-    d->problems += jobq__coordinator_check(d->queue->store, name, d->found, d->user_data);
-    check_flow_messages(d, name);
+        report_finding(
+            run, JOBQ_FINDING_NOTE, "paused",
+            "run \"jobqueue resume\" with the queue's name or with --all",
+            "queue \"%s\" is paused with %" PRId64 " waiting job%s%s", name, waiting,
+            jobq__plural(waiting),
+            format_attribution(run, jobq_limits_find_pause(run->paused_queues, name), text));
+    check_capacity(run, name, stats);
+    run->problems += jobq__coordinator_check(run->queue->store, name, run->found, run->user_data);
+    check_flow_messages(run, name);
     jobq__format(advice, sizeof(advice),
                  "start a worker with this queue in its --queue list, or run \"jobqueue move "
                  "--queue=%s --to=QUEUE\"",
                  name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
-        !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
-        report_finding(d, JOBQ_FINDING_PROBLEM, "workers", advice,
+        !jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+        report_finding(run, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64
                        " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
                        name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
                        age / 1000);
     else if (stats[JOBQ_STAT_BLOCKED] &&
-             !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
-        report_finding(d, JOBQ_FINDING_PROBLEM, "workers", advice,
+             !jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+        report_finding(run, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
                        stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
-    rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
-    return rc < 0 ? rc : check_payloads(d, name, stats);
+    rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(run, name) : 0;
+    return rc < 0 ? rc : check_payloads(run, name, stats);
 }
 
 /* Listings leave these queues out. If the names cannot be read, check_workers reports that. */
-static void check_queue_names(doctor *d)
+static void check_queue_names(doctor_run *run)
 {
     jobq_batch queues = {0};
 
-    jobq__store_all_queues(d->queue->store, &queues);
+    jobq__store_all_queues(run->queue->store, &queues);
     for (const jobq_record *r = queues.first; r; r = r->next)
         if (!jobq__queue_is_internal(r->queue) && jobq__check_queue(r->queue.p, r->queue.n) < 0)
-            report_finding(d, JOBQ_FINDING_PROBLEM, "queues", "correct the name in the store",
+            report_finding(run, JOBQ_FINDING_PROBLEM, "queues", "correct the name in the store",
                            "no worker can serve a queue whose name is damaged: %s",
                            jobq_error_message(jobq_error_last()));
     jobq__error_clear();
     jobq__batch_free(&queues);
 }
 
-static int check_workers(doctor *d)
+static int check_workers(doctor_run *run)
 {
-    const int problems_before = d->problems;
+    const int problems_before = run->problems;
     char **names;
     size_t count;
-    int rc = jobq_queue_names(d->queue, &names, &count);
+    int rc = jobq_queue_names(run->queue, &names, &count);
 
     if (rc < 0)
-        return report_error(d, "workers", rc);
-    check_queue_names(d);
+        return report_error(run, "workers", rc);
+    check_queue_names(run);
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = check_queue(d, names[i]);
+        rc = check_queue(run, names[i]);
     jobq_names_free(names, count);
-    if (rc == 0 && d->problems == problems_before)
-        report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
+    if (rc == 0 && run->problems == problems_before)
+        report_finding(run, JOBQ_FINDING_OK, "workers", NULL,
                        "%zu live; no job has waited more than %d s in a queue without a worker",
-                       jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
+                       jobq_workers_count(run->workers), WAIT_TOO_LONG_MS / 1000);
     return rc;
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */
 
 /* Pausing a queue and deleting a declaration are deliberate, so they are only notes. */
-static void report_overdue(doctor *d, const jobq_schedule_info *schedule)
+static void report_overdue(doctor_run *run, const jobq_schedule_info *schedule)
 {
     const char *held = schedule->held;
     const bool is_intended =
@@ -530,65 +535,69 @@ static void report_overdue(doctor *d, const jobq_schedule_info *schedule)
 
     if (held && strcmp(held, "unreadable") == 0)
         report_finding(
-            d, JOBQ_FINDING_PROBLEM, "schedules",
+            run, JOBQ_FINDING_PROBLEM, "schedules",
             "upgrade, or remove the schedule and create it again",
             "schedule \"%s\" of queue \"%s\" is damaged or was written by a later version",
             schedule->name, schedule->queue);
     else if (held)
-        report_finding(d, is_intended ? JOBQ_FINDING_NOTE : JOBQ_FINDING_PROBLEM, "schedules",
+        report_finding(run, is_intended ? JOBQ_FINDING_NOTE : JOBQ_FINDING_PROBLEM, "schedules",
                        "see \"When a schedule does not run\" in the guide to periodic jobs",
                        "schedule \"%s\" of queue \"%s\" is overdue (held: %s)", schedule->name,
                        schedule->queue, held);
-    else if (read_stats(d, schedule->queue, stats) == 0 && stats[JOBQ_STAT_PAUSED])
-        report_finding(d, JOBQ_FINDING_NOTE, "schedules",
+    else if (read_stats(run, schedule->queue, stats) == 0 && stats[JOBQ_STAT_PAUSED])
+        report_finding(run, JOBQ_FINDING_NOTE, "schedules",
                        "run \"jobqueue resume\" with the queue's name or with --all",
                        "schedule \"%s\" is overdue, because queue \"%s\" is paused", schedule->name,
                        schedule->queue);
     else
-        report_finding(d, JOBQ_FINDING_PROBLEM, "schedules",
+        report_finding(run, JOBQ_FINDING_PROBLEM, "schedules",
                        "start a worker for this queue; an inline worker pushes nothing while it "
                        "runs a job",
                        "schedule \"%s\" of queue \"%s\" is overdue by more than a minute",
                        schedule->name, schedule->queue);
 }
 
-static int check_schedules(doctor *d)
+static int check_schedules(doctor_run *run)
 {
     const jobq_schedule_info *schedule;
     jobq_schedules *schedules;
-    const int rc = jobq_queue_schedules(d->queue, /* name */ NULL, 0, &schedules);
+    const int rc = jobq_queue_schedules(run->queue, /* name */ NULL, 0, &schedules);
 
     if (rc < 0)
-        return report_error(d, "schedules", rc);
+        return report_error(run, "schedules", rc);
     for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++)
         if (schedule->overdue)
-            report_overdue(d, schedule);
+            report_overdue(run, schedule);
     jobq_schedules_free(schedules);
     return 0;
 }
 
 /* ---- history --------------------------------------------------------------------------------- */
 
-static int check_history(doctor *d)
+static int check_history(doctor_run *run)
 {
     const double hour_ms = 3600000, megabyte = 1 << 20;
     jobq_history history;
     int64_t now_ms = 0;
-    int rc = jobq_queue_history(d->queue, /* name */ NULL, &history);
+    int rc = jobq_queue_history(run->queue, /* name */ NULL, &history);
 
-    if (rc < 0 || (rc = jobq__store_now(d->queue->store, &now_ms)) < 0)
-        return report_error(d, "history", rc);
+    if (rc >= 0)
+        rc = jobq__store_now(run->queue->store, &now_ms);
+    if (rc < 0)
+        return report_error(run, "history", rc);
     if (history.jobs == 0)
         return 0;
-    report_finding(d, JOBQ_FINDING_OK, "history", NULL,
+
+    report_finding(run, JOBQ_FINDING_OK, "history", NULL,
                    "%" PRId64 " done job%s of the last %.1f hours, in %.1f of %.0f MB",
                    history.jobs, jobq__plural(history.jobs),
                    (double)(now_ms - history.oldest_at_ms) / hour_ms,
                    (double)history.bytes / megabyte, (double)history.max_bytes / megabyte);
-    /* "Yesterday" can be two days ago. */
+
+    /* Users expect to find yesterday's jobs, which can be up to 48 hours old. */
     if ((double)(now_ms - history.evicted_until_ms) < 48 * hour_ms)
         report_finding(
-            d, JOBQ_FINDING_NOTE, "history", "raise the option history_size to keep more",
+            run, JOBQ_FINDING_NOTE, "history", "raise the option history_size to keep more",
             "the done jobs of queue \"%s\" reach back only %.1f hours", history.evicted_queue,
             (double)(now_ms - history.evicted_until_ms) / hour_ms);
     return 0;
@@ -600,23 +609,24 @@ enum { MAX_FLOW_FINDINGS = 20 };
 
 static void report_flow(void *user_data, const jobq_finding *finding)
 {
-    doctor *d = user_data;
+    doctor_run *run = user_data;
 
-    if (++d->flow_findings <= MAX_FLOW_FINDINGS)
-        report_finding(d, finding->severity, finding->check, finding->advice, "%s", finding->text);
+    if (++run->flow_findings <= MAX_FLOW_FINDINGS)
+        report_finding(run, finding->severity, finding->check, finding->advice, "%s",
+                       finding->text);
 }
 
-static int check_flows(doctor *d)
+static int check_flows(doctor_run *run)
 {
-    const int problems = jobq_queue_check_flows(d->queue, report_flow, d);
+    const int problems = jobq_queue_check_flows(run->queue, report_flow, run);
 
     if (problems < 0)
-        return report_error(d, "flows", problems);
-    if (d->flow_findings > MAX_FLOW_FINDINGS)
-        report_finding(d, problems > 0 ? JOBQ_FINDING_PROBLEM : JOBQ_FINDING_NOTE, "flows",
+        return report_error(run, "flows", problems);
+    if (run->flow_findings > MAX_FLOW_FINDINGS)
+        report_finding(run, problems > 0 ? JOBQ_FINDING_PROBLEM : JOBQ_FINDING_NOTE, "flows",
                        "resolve the findings above, then run doctor again",
                        "only %d of %d findings about flows are shown", MAX_FLOW_FINDINGS,
-                       d->flow_findings);
+                       run->flow_findings);
     return 0;
 }
 
@@ -628,15 +638,15 @@ _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
                "driver severities must match the public ones");
 
 /* This also runs after a failed connection, because the driver may be able to explain it. */
-static int run_driver_checks(doctor *d)
+static int run_driver_checks(doctor_run *run)
 {
     jobq_batch batch = {0};
     jobq_diagnose_params params = {.out = &batch};
-    int rc = jobq__store_diagnose(d->queue->store, &params);
+    int rc = jobq__store_diagnose(run->queue->store, &params);
 
     for (const jobq_finding_record *finding = params.findings; finding; finding = finding->next)
-        report_finding(d, (jobq_finding_severity)finding->severity, finding->check, finding->advice,
-                       "%s", finding->text);
+        report_finding(run, (jobq_finding_severity)finding->severity, finding->check,
+                       finding->advice, "%s", finding->text);
     jobq__batch_free(&batch);
     return rc;
 }
@@ -644,59 +654,65 @@ static int run_driver_checks(doctor *d)
 /* ---- entry point ----------------------------------------------------------------------------- */
 
 /* The other checks would advise resuming an unfinished copy, whose jobs must not run. */
-static int check_contents(doctor *d)
+static int check_contents(doctor_run *run)
 {
     int64_t copied_at_ms = 0;
-    int rc = jobq__copy_read_marker(d->queue->store, &copied_at_ms);
+    int rc = jobq__copy_read_marker(run->queue->store, &copied_at_ms);
 
     if (rc < 0)
-        return report_error(d, "store", rc);
+        return report_error(run, "store", rc);
     if (copied_at_ms) {
-        report_finding(d, JOBQ_FINDING_PROBLEM, "copy",
+        report_finding(run, JOBQ_FINDING_PROBLEM, "copy",
                        "run \"jobqueue copy\" again, unless it is still running",
                        "the store is an unfinished copy, so no job runs");
         return 0;
     }
-    if ((rc = jobq_queue_paused_queues(d->queue, &d->paused_queues)) < 0)
-        return report_error(d, "paused", rc);
-    rc = check_workers(d);
-    rc = rc < 0 ? rc : check_job_pauses(d);
-    rc = rc < 0 ? rc : check_worker_pauses(d);
-    rc = rc < 0 ? rc : check_schedules(d);
-    rc = rc < 0 ? rc : check_history(d);
-    return rc < 0 ? rc : check_flows(d);
+
+    rc = jobq_queue_paused_queues(run->queue, &run->paused_queues);
+    if (rc < 0)
+        return report_error(run, "paused", rc);
+    rc = check_workers(run);
+    rc = rc < 0 ? rc : check_job_pauses(run);
+    rc = rc < 0 ? rc : check_worker_pauses(run);
+    rc = rc < 0 ? rc : check_schedules(run);
+    rc = rc < 0 ? rc : check_history(run);
+    return rc < 0 ? rc : check_flows(run);
 }
 
 int jobq_queue_doctor_with_stats(
     jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
     void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
-    doctor d = {.queue = queue, .found = found, .get_stats = get_stats, .user_data = user_data};
+    doctor_run run = {
+        .queue = queue, .found = found, .get_stats = get_stats, .user_data = user_data};
     struct jobq_error connection_error;
     char drivers[256];
     int rc;
 
     jobq__error_clear();
     jobq__driver_list(drivers, sizeof(drivers));
-    report_finding(&d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
+    report_finding(&run, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
                    drivers);
-    if ((rc = check_connection(&d)) < 0) {
+    rc = check_connection(&run);
+    if (rc < 0) {
         jobq__error_save(&connection_error);
-        run_driver_checks(&d);
+        run_driver_checks(&run);
         jobq__error_restore(&connection_error);
         return rc;
     }
-    check_clock(&d);
-    check_schema(&d);
-    check_lease(&d);
-    if ((rc = run_driver_checks(&d)) < 0)
-        rc = report_error(&d, "store", rc);
-    rc = rc < 0 ? rc : check_contents(&d);
-    jobq_workers_free(d.workers);
-    jobq_limits_free(d.paused_queues);
+
+    check_clock(&run);
+    check_schema(&run);
+    check_lease(&run);
+    rc = run_driver_checks(&run);
+    if (rc < 0)
+        rc = report_error(&run, "store", rc);
+    rc = rc < 0 ? rc : check_contents(&run);
+    jobq_workers_free(run.workers);
+    jobq_limits_free(run.paused_queues);
     if (rc == 0)
         jobq__error_clear();
-    return rc < 0 ? rc : d.problems;
+    return rc < 0 ? rc : run.problems;
 }
 
 int jobq_queue_doctor(jobq_queue *queue,

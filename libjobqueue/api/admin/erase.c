@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements erasure: deletes one person's jobs in all states, with the data derived from them, for
- * example after a GDPR request (rule F10 in doc/reference/behaviour.md). It works in rounds, each
- * of which has three parts:
+ * example after a GDPR request (rule F10 in doc/reference/behaviour.md). action.c calls this for a
+ * command such as "jobqueue forget --state=any --tag=user:42". A round of it has three parts:
  *
- * 1. It finds the matching jobs and tells their flows (erase_flows.h). That comes first, so that no
- *    flow takes a deletion for a failure, and so that an interrupted erasure can be repeated.
- *    It also finds those that must stay because of other people's jobs (erase_related.h) or
- *    pending undos (erase_undos.h).
- * 2. It deletes these jobs and the derived ones, as any deletion does (remove.h), and their hooks.
- * 3. It deletes the flows that had no other members.
+ * 1. It finds the matching jobs, and marks them as erased in their flows (chains, batches and
+ *    graphs; erase_flows.h). That comes first, so that no flow takes a deletion for a failure, and
+ *    so that an interrupted erasure can be repeated. It also finds the jobs that must stay, because
+ *    other people's jobs need them (erase_related.h) or their steps may still have to be
+ *    compensated (erase_undos.h).
+ * 2. It deletes the jobs (remove.h) and their failure hooks. A failure hook is an internal job that
+ *    runs a dead job's `failed` callback, and contains its error message.
+ * 3. It deletes the flows that had no other jobs.
+ *
+ * If workers are running, a second round removes what jobs have stored meanwhile. Finally, the
+ * framework's own records are erased, such as Laravel's failed_jobs (external_records.h).
  */
 #include "api/admin/erase.h"
 
@@ -34,18 +39,20 @@ enum {
     SUMMARY_DELAY_MS = 1500 /* workers store the summaries of done jobs once a second */
 };
 
-bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *f)
+bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filter)
 {
-    return action->kind == JOBQ_ACTION_DELETE && f->state && strcmp(f->state, "any") == 0 &&
-           !f->reason && !f->key && (f->tag || f->arg || f->group || f->search);
+    return action->kind == JOBQ_ACTION_DELETE && filter->state &&
+           strcmp(filter->state, "any") == 0 && !filter->reason && !filter->key &&
+           (filter->tag || filter->arg || filter->group || filter->search);
 }
 
-/* Journals and outboxes have headers, results and whole jobs until a round has read them. */
+/* Processes the pending events of all queues. They can contain results and whole jobs, which the
+ * erasure would not find there. */
 static void catch_up_queues(const jobq__erasure *erasure)
 {
-    for (const jobq_record *r = erasure->queues.first; r && !erasure->run->action->dry_run;
-         r = r->next)
-        jobq__coordinator_catch_up(erasure->store, r->queue, JOBQ__CATCH_UP_MS);
+    for (const jobq_record *listed = erasure->queues.first;
+         listed && !erasure->run->action->dry_run; listed = listed->next)
+        jobq__coordinator_catch_up(erasure->store, listed->queue, JOBQ__CATCH_UP_MS);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
@@ -66,11 +73,13 @@ static int find_jobs(jobq__erasure *erasure)
                                      cursor, note_job, erasure);
 
     jobq__id_set_sort(&erasure->in_flows);
-    for (size_t i = 0; i < erasure->in_flows.count;
-         i++) /* the others are counted when they are deleted */
-        erasure->run->action->affected +=
-            !jobq__id_set_has(&erasure->matched, erasure->in_flows.ids[i]) &&
-            !jobq__erasure_keeps_job(erasure, erasure->in_flows.ids[i]);
+    /* Count the jobs that exist only within a flow. The others are counted when deleted. */
+    for (size_t i = 0; i < erasure->in_flows.count; i++) {
+        const jobq_slice id = erasure->in_flows.ids[i];
+
+        if (!jobq__id_set_has(&erasure->matched, id) && !jobq__erasure_keeps_job(erasure, id))
+            erasure->run->action->affected++;
+    }
     return rc;
 }
 
@@ -81,8 +90,9 @@ static int is_selected(jobq__erasure *erasure, const jobq_info *job)
     const jobq_record *record = job->record;
     const char *queue = erasure->selection.filter.queue;
 
-    if (record->state == JOBQ_DONE ? jobq__erasure_has_job(erasure, record->id)
-                                   : jobq__id_set_has(&erasure->derived, record->id))
+    if (record->state == JOBQ_DONE && jobq__erasure_has_job(erasure, record->id))
+        return 1;
+    if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
         return 1;
     if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
@@ -98,9 +108,11 @@ static int must_delete(void *context, const jobq_info *job)
 
     if (rc <= 0)
         return rc;
-    if (!jobq__erasure_keeps_job(erasure, id) &&
-        (rc = jobq__erasure_examine_job(erasure, job, /* is_selected */ true)) < 0)
-        return rc;
+    if (!jobq__erasure_keeps_job(erasure, id)) {
+        rc = jobq__erasure_examine_job(erasure, job, /* is_selected */ true);
+        if (rc < 0)
+            return rc;
+    }
     if (!jobq__erasure_keeps_job(erasure, id))
         return 1;
     erasure->keeps_selected_job = true;
@@ -138,12 +150,12 @@ static int delete_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_sli
                             .name = hook->name,
                             .header = hook->header,
                             .body = hook->body};
-    int rc = jobq__erasure_has_job(erasure, job_id);
+    int matches = jobq__erasure_has_job(erasure, job_id);
 
-    if (rc == 0 && !erasure->selection.filter.arg && !jobq__erasure_keeps_job(erasure, job_id))
-        rc = jobq__selection_matches_push(&erasure->selection, &push, hook->enqueued_at_ms);
-    if (rc <= 0)
-        return rc;
+    if (!matches && !erasure->selection.filter.arg && !jobq__erasure_keeps_job(erasure, job_id))
+        matches = jobq__selection_matches_push(&erasure->selection, &push, hook->enqueued_at_ms);
+    if (matches <= 0)
+        return matches;
     if (hook->state != JOBQ_RESERVED)
         return delete_waiting_hook(erasure, hook, job_id);
     jobq__action_skip(erasure->run,
@@ -173,12 +185,12 @@ static int delete_hooks(jobq__erasure *erasure, bool reports_running)
     jobq_batch queues = {0};
     int rc = jobq__store_all_queues(erasure->store, &queues);
 
-    for (const jobq_record *r = queues.first; r; r = r->next) {
+    for (const jobq_record *listed = queues.first; listed; listed = listed->next) {
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
             const jobq_list_params hooks = {
-                .queue = r->queue, .state = states[i], .limit = PAGE_ITEMS};
+                .queue = listed->queue, .state = states[i], .limit = PAGE_ITEMS};
 
-            if (jobq__queue_is_internal(r->queue) &&
+            if (jobq__queue_is_internal(listed->queue) &&
                 (reports_running || states[i] != JOBQ_RESERVED))
                 rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
         }
@@ -271,7 +283,9 @@ static int needs_second_round(const jobq__action_run *run)
     return rc;
 }
 
-/* The remedy for a job that contains others is `forget` by its id, which leaves such a record. */
+/* Whether the framework's record of a matching job is erased. That includes a job which stays
+ * because it contains other people's jobs: the user is told to delete it by its id, and that would
+ * leave the record behind. */
 static bool loses_external_record(jobq__erasure *erasure, jobq_slice id)
 {
     return !jobq__erasure_keeps_job(erasure, id) ||
@@ -287,6 +301,7 @@ static int erase_external_records(jobq__erasure *erasure)
         jobq__action_skip(erasure->run, "hidden payloads were not searched; use the command line");
         return 0;
     }
+
     for (size_t i = 0; i < erasure->derived.count && rc == 0; i++)
         rc = jobq__id_set_add(&ids, erasure->derived.ids[i]);
     for (size_t i = 0; i < erasure->failed_with_match.count && rc == 0; i++)
@@ -299,6 +314,20 @@ static int erase_external_records(jobq__erasure *erasure)
     return rc;
 }
 
+static int run_rounds(jobq__erasure *erasure)
+{
+    const int rc = run_round(erasure);
+    int repeats;
+
+    if (rc != 0)
+        return rc;
+    repeats = needs_second_round(erasure->run);
+    if (repeats <= 0)
+        return repeats;
+    jobq__fd_wait(/* only sleep */ -1, SUMMARY_DELAY_MS);
+    return run_round(erasure);
+}
+
 int jobq__erase_matches(jobq__action_run *run)
 {
     jobq__erasure erasure = {.run = run, .store = run->queue->store, .selection = run->selection};
@@ -308,11 +337,7 @@ int jobq__erase_matches(jobq__action_run *run)
     erasure.selection.includes_late_members = erasure.selection.follows_origins = true;
     run->action->budget_ms = 0; /* the ids that a round has found would not fit into a cursor */
     jobq__queue_flush_metrics(run->queue);
-    rc = run_round(&erasure);
-    if (rc == 0 && (rc = needs_second_round(run)) > 0) {
-        jobq__fd_wait(/* only sleep */ -1, SUMMARY_DELAY_MS);
-        rc = run_round(&erasure);
-    }
+    rc = run_rounds(&erasure);
     run->action->budget_ms = budget_ms;
     jobq__erasure_report_related(&erasure);
     if (rc == 0)

@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Erases members from their flows, and deletes the flows that have no others (see erase_flows.h).
+ * Removes one person's data from flows, as part of an erasure (erase.c). A flow is a chain, batch
+ * or graph of jobs, its "members". It keeps copies of their data: the payloads of members that have
+ * not been enqueued yet, the results, and the first error. The steps are:
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). A
- * flow is a chain, batch or graph of jobs, which are its "members".
+ * 1. Remove those copies for each matching member, and mark the member as erased.
+ * 2. "Discard" each flow that has no other members, or whose members are the child jobs of an
+ *    erased job. A discarded flow starts nothing more. Its callbacks or child jobs are erased too.
+ * 3. After erase.c has deleted the jobs, delete the discarded flows. For the other flows, report
+ *    the jobs that depended on an erased one.
+ *
+ * A flow's records are keys of its "home" queue: a summary with its state, a node with the payload
+ * and dependents of each member, and an outline of its structure (orchestration/flows/format.h).
  */
 #include "api/admin/erase_flows.h"
 
@@ -36,7 +44,7 @@ typedef struct jobq__examined_flow {
 } examined_flow;
 
 /* Makes the slice point to a copy, unless it is absent. Returns false if out of memory. */
-static bool keep(jobq__erasure *erasure, jobq_slice *bytes)
+static bool copy_to_arena(jobq__erasure *erasure, jobq_slice *bytes)
 {
     if (!bytes->p)
         return true;
@@ -51,44 +59,47 @@ int jobq__erasure_add_member(jobq__erasure *erasure, const jobq_info *job)
     const char *flow = jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL);
     const int64_t index = flow ? jobq__member_index(jobq__slice_text(flow), job->record->id) : -1;
     const int stays = jobq__erasure_keep_for_undos(erasure, job);
-    erased_member *m;
+    erased_member *member;
 
     if (stays < 0)
         return stays;
     if (stays || index < 0 || erasure->run->action->dry_run)
         return 0;
-    if (!(m = jobq__arena_alloc(&erasure->arena, sizeof(*m))))
+
+    member = jobq__arena_alloc(&erasure->arena, sizeof(*member));
+    if (!member)
         return jobq__error_nomem();
-    *m = (erased_member){.next = erasure->members,
-                         .job_id = job->record->id,
-                         .flow = job->header.flow,
-                         .index = index};
-    if (!keep(erasure, &m->job_id) || !keep(erasure, &m->flow.id) ||
-        !keep(erasure, &m->flow.home) || !keep(erasure, &m->flow.key))
+    *member = (erased_member){.next = erasure->members,
+                              .job_id = job->record->id,
+                              .flow = job->header.flow,
+                              .index = index};
+    if (!copy_to_arena(erasure, &member->job_id) || !copy_to_arena(erasure, &member->flow.id) ||
+        !copy_to_arena(erasure, &member->flow.home) || !copy_to_arena(erasure, &member->flow.key))
         return jobq__error_nomem();
-    erasure->members = m;
-    return jobq__id_set_add(&erasure->changed_flows, m->flow.id);
+    erasure->members = member;
+    return jobq__id_set_add(&erasure->changed_flows, member->flow.id);
 }
 
-static void erase_member(jobq__txn *txn, erased_member *m)
+static void erase_member(jobq__txn *txn, erased_member *member)
 {
-    const jobq_slice flow = m->flow.id;
-    const jobq__node node = jobq__node_get(txn, flow, m->index);
+    const jobq_slice flow = member->flow.id;
+    const jobq__node node = jobq__node_get(txn, flow, member->index);
     jobq__flow_summary summary;
 
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return;
-    m->has_dependents = node.dependents.n > 0;
-    m->is_reported = summary.is_reported;
-    m->is_first_failure = jobq__slice_equal(summary.failure.job_id, m->job_id);
+    member->has_dependents = node.dependents.n > 0;
+    member->is_reported = summary.is_reported;
+    member->is_first_failure = jobq__slice_equal(summary.failure.job_id, member->job_id);
     if (node.push.n > 0)
-        jobq__node_put(txn, flow, m->index, (jobq__node){.dependents = node.dependents});
-    if (m->index < JOBQ__FIRST_CALLBACK_INDEX)
-        jobq__member_result_put(txn, jobq__member_result_key(txn, flow, m->flow.key, m->index),
+        jobq__node_put(txn, flow, member->index, (jobq__node){.dependents = node.dependents});
+    if (member->index < JOBQ__FIRST_CALLBACK_INDEX)
+        jobq__member_result_put(txn,
+                                jobq__member_result_key(txn, flow, member->flow.key, member->index),
                                 jobq__slice_text(JOBQ__RESULT_OF_ERASED));
     if (summary.parent.p)
-        jobq__txn_delete(txn, jobq__member_failure_key(txn, flow, m->index));
-    if (m->is_first_failure) {
+        jobq__txn_delete(txn, jobq__member_failure_key(txn, flow, member->index));
+    if (member->is_first_failure) {
         summary.failure.error = jobq__slice_text("the job was deleted");
         jobq__flow_summary_put(txn, &summary);
         jobq__txn_delete(txn, jobq__flow_failure_key(txn, flow));
@@ -98,56 +109,61 @@ static void erase_member(jobq__txn *txn, erased_member *m)
 /* Returns the first member that cannot share a commit with `first`, or NULL. */
 static const erased_member *find_end_of_commit(const erased_member *first)
 {
-    const erased_member *m = first;
+    const erased_member *member = first;
 
-    for (int i = 0; m && !m->is_stored && i < MEMBERS_PER_COMMIT; i++, m = m->next)
-        if (!jobq__slice_equal(m->flow.home, first->flow.home))
+    for (int i = 0; member && !member->is_stored && i < MEMBERS_PER_COMMIT;
+         i++, member = member->next)
+        if (!jobq__slice_equal(member->flow.home, first->flow.home))
             break;
-    return m;
+    return member;
 }
 
 static void erase_members(jobq__txn *txn, void *first)
 {
     const erased_member *end = find_end_of_commit(first);
 
-    for (const erased_member *m = first; m != end; m = m->next) {
-        jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, m->flow.id));
-        jobq__txn_prefetch(txn, jobq__member_node_key(txn, m->flow.id, m->index));
+    for (const erased_member *member = first; member != end; member = member->next) {
+        jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, member->flow.id));
+        jobq__txn_prefetch(txn, jobq__member_node_key(txn, member->flow.id, member->index));
     }
-    for (erased_member *m = first; m != end; m = m->next)
-        erase_member(txn, m);
+    for (erased_member *member = first; member != end; member = member->next)
+        erase_member(txn, member);
 }
 
-/* A flow does not record the queue of a callback, on which its id depends. */
+/* Adds a callback to the jobs to erase. Its id depends on its queue, which the flow does not
+ * record, so this adds the id that it would have in each queue. */
 static int add_callback_ids(jobq__erasure *erasure, jobq_slice flow, int which)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
     int rc = 0;
 
-    for (const jobq_record *r = erasure->queues.first; r && rc == 0; r = r->next) {
-        jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + which, r->queue, id);
+    for (const jobq_record *listed = erasure->queues.first; listed && rc == 0;
+         listed = listed->next) {
+        jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + which, listed->queue, id);
         rc = jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
     }
     return rc;
 }
 
+/* Writes the erasure of the newly found members to their flows. */
 static int store_members(jobq__erasure *erasure)
 {
     int rc = 0;
 
-    for (erased_member *m = erasure->members; m && !m->is_stored && rc == 0;) {
-        const erased_member *end = find_end_of_commit(m);
+    for (erased_member *member = erasure->members; member && !member->is_stored && rc == 0;) {
+        const erased_member *end = find_end_of_commit(member);
 
-        rc = jobq__txn_run(erasure->store, m->flow.home, erase_members, m);
-        for (; m != end && rc == 0; m = m->next) {
-            m->is_stored = true;
-            if (m->is_first_failure)
-                rc = add_callback_ids(erasure, m->flow.id, JOBQ_FLOW_CATCH);
+        rc = jobq__txn_run(erasure->store, member->flow.home, erase_members, member);
+        for (; member != end && rc == 0; member = member->next) {
+            member->is_stored = true;
+            if (member->is_first_failure)
+                rc = add_callback_ids(erasure, member->flow.id, JOBQ_FLOW_CATCH);
         }
     }
     return rc;
 }
 
+/* Compares a flow's copy of a job with the filter, and notes the job if it matches. */
 static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
 {
     const char *queue = erasure->selection.filter.queue;
@@ -157,15 +173,20 @@ static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
 
     if (queue && !jobq__slice_equal(found->push.queue, jobq__slice_text(queue)))
         return 0;
-    if (!(job = jobq__info_from_push(&found->push, JOBQ_DONE)))
+    job = jobq__info_from_push(&found->push, JOBQ_DONE);
+    if (!job)
         return jobq__error_nomem();
+
     record = *job->record;
     record.enqueued_at_ms = found->created_at_ms;
     record.stored_result = found->stored_result;
     job->record = &record;
     rc = jobq__selection_matches(&erasure->selection, job, NULL);
-    if (rc > 0 && (rc = jobq__id_set_add(&erasure->in_flows, record.id)) == 0)
-        rc = jobq__erasure_add_member(erasure, job);
+    if (rc > 0) {
+        rc = jobq__id_set_add(&erasure->in_flows, record.id);
+        if (rc == 0)
+            rc = jobq__erasure_add_member(erasure, job);
+    }
     jobq_info_free(job);
     return rc;
 }
@@ -209,6 +230,8 @@ static int count_if_gone(void *count, jobq_slice home, jobq_kv item)
     return 0;
 }
 
+/* Sets `must_discard` if the flow is completely stored and all its members are erased or
+ * skipped. */
 static int check_for_other_members(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;
@@ -240,8 +263,9 @@ static int examine_flow(void *context, jobq_slice home, jobq_kv item)
     if (!summary.parent.p && !summary.is_discarded &&
         !jobq__id_set_has(&erasure->changed_flows, summary.id))
         return 0;
+
     flow = jobq__arena_alloc(&erasure->arena, sizeof(*flow));
-    if (!flow || !keep(erasure, &home) || !keep(erasure, &item.value))
+    if (!flow || !copy_to_arena(erasure, &home) || !copy_to_arena(erasure, &item.value))
         return jobq__error_nomem();
     *flow =
         (examined_flow){.next = erasure->flows, .home = home, .must_discard = summary.is_discarded};
@@ -368,22 +392,24 @@ static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return false;
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
-        if (summary.triggered & 1 << which &&
+        if ((summary.triggered & (1 << which)) &&
             jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + which).push.n > 0)
             return true;
     return false;
 }
 
-static bool has_waiting_dependent(jobq__txn *txn, const erased_member *m)
+static bool has_waiting_dependent(jobq__txn *txn, const erased_member *member)
 {
-    const jobq_slice dependents = jobq__node_get(txn, m->flow.id, m->index).dependents;
+    const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
 
     for (int64_t i = 0; (size_t)i < dependents.n / JOBQ__DEPENDENT_SIZE; i++)
-        if (jobq__node_get(txn, m->flow.id, jobq__dependent_at(dependents, i).index).push.n > 0)
+        if (jobq__node_get(txn, member->flow.id, jobq__dependent_at(dependents, i).index).push.n >
+            0)
             return true;
     return false;
 }
 
+/* Reports a parent job that has already stored the outcome of an erased child job. */
 static int report_parent(jobq__erasure *erasure, const examined_flow *flow)
 {
     jobq_batch found = {0};
@@ -399,11 +425,11 @@ static int report_parent(jobq__erasure *erasure, const examined_flow *flow)
 }
 
 static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_slice flow,
-                                  jobq__outline_entry member)
+                                  jobq__outline_entry entry)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
 
-    for (jobq__decoder in = jobq__decoder_of(member.dependencies); in.n >= sizeof(int64_t);) {
+    for (jobq__decoder in = jobq__decoder_of(entry.dependencies); in.n >= sizeof(int64_t);) {
         const int64_t index = jobq__decode_int(&in);
 
         jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
@@ -413,8 +439,9 @@ static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_s
     return false;
 }
 
-/* A completed member has no node any more, so only the outline knows its dependents. These have
- * inherited the person's tag unless they belong to someone else. */
+/* Reports the members that followed an erased member, and may therefore have its data. An erasure
+ * by tag needs no report, because they have inherited the tag unless they belong to someone else.
+ * The outline is read, because a completed member has no node any more. */
 static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
                                        const jobq__flow_summary *summary)
 {
@@ -424,13 +451,12 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
     if (erasure->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
         return;
     for (int64_t i = 0; i < summary->created && !txn->error; i++) {
-        const jobq__outline_entry member = jobq__outline_get(txn, flow, i);
+        const jobq__outline_entry entry = jobq__outline_get(txn, flow, i);
 
-        if (!follows_erased_member(erasure, txn, flow, member) ||
-            is_gone(
-                jobq__member_result_get(txn, jobq__member_result_key(txn, flow, member.key, i))))
+        if (!follows_erased_member(erasure, txn, flow, entry) ||
+            is_gone(jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
             continue;
-        jobq__member_id(flow, i, member.queue, id);
+        jobq__member_id(flow, i, entry.queue, id);
         jobq__action_skip(
             erasure->run,
             "job \"%s\" of flow \"%.*s\" does not match, but followed a deleted job; if it "
@@ -449,12 +475,14 @@ static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
 
     jobq__txn_init(&txn, erasure->store, flow->home);
     has_stuck_jobs = has_withheld_callback(&txn, id);
-    for (const erased_member *m = erasure->members; m && !has_stuck_jobs; m = m->next) {
-        if (jobq__slice_equal(m->flow.id, id)) {
-            is_reported |= m->is_reported;
-            has_stuck_jobs = m->has_dependents && has_waiting_dependent(&txn, m);
+    for (const erased_member *member = erasure->members; member && !has_stuck_jobs;
+         member = member->next) {
+        if (jobq__slice_equal(member->flow.id, id)) {
+            is_reported |= member->is_reported;
+            has_stuck_jobs = member->has_dependents && has_waiting_dependent(&txn, member);
         }
     }
+
     if (!has_stuck_jobs)
         report_enqueued_dependents(erasure, &txn, &flow->summary);
     rc = txn.error;

@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the jobs that an erasure must keep or name (see erase_related.h).
+ * Decides which jobs an erasure (the deletion of one person's data, erase.c) must keep or report
+ * because they also concern other people. Frameworks relate jobs in three ways:
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
+ * - An "embedded" job is stored in the payload of another, its "holder", as the rest of a Laravel
+ *   chain is. Only the framework's adapter (the "eraser") can list them. An unfinished holder stays
+ *   if only some of these jobs match.
+ * - The members of a Celery chord pass their results to one job, the chord's body. A matching
+ *   member stays while other people's jobs still need the chord.
+ * - A job's "origin" is the job that it derives from. If only the origin matches, the job may or
+ *   may not be the person's, so it is reported as undecided.
  */
 #include "api/admin/erase_related.h"
 
@@ -27,6 +34,8 @@ static jobq_slice arguments_of(const jobq_info *job)
     return map;
 }
 
+/* Learns which arguments identify a person. If a search for "ada@example.com" finds that value in
+ * the argument `email`, then a job with another `email` is someone else's. */
 static int note_name_if_searched(void *context, jobq_slice name, jobq_slice value)
 {
     jobq__erasure *erasure = context;
@@ -47,13 +56,13 @@ int jobq__erasure_note_arguments(jobq__erasure *erasure, const jobq_info *job)
 static int has_other_value(void *context, jobq_slice name, jobq_slice value)
 {
     jobq__erasure *erasure = context;
-    const jobq_filter *f = &erasure->selection.filter;
+    const jobq_filter *filter = &erasure->selection.filter;
 
-    if (f->arg)
-        return jobq__slice_equal(name, jobq__slice(f->arg, strcspn(f->arg, "="))) &&
-               !jobq__slice_equal(value, jobq__slice_text(strchr(f->arg, '=') + 1));
+    if (filter->arg)
+        return jobq__slice_equal(name, jobq__slice(filter->arg, strcspn(filter->arg, "="))) &&
+               !jobq__slice_equal(value, jobq__slice_text(strchr(filter->arg, '=') + 1));
     return jobq__id_set_has(&erasure->argument_names, name) &&
-           !jobq__slice_equal(value, jobq__slice_text(f->search));
+           !jobq__slice_equal(value, jobq__slice_text(filter->search));
 }
 
 static bool names_someone_else(jobq__erasure *erasure, const jobq_info *job)
@@ -67,37 +76,40 @@ struct jobq_embedded_jobs {
     jobq__erasure *erasure;
     const jobq_info *holder;
     jobq__selection selection;
-    jobq__buf origin; /* which they inherit from the holder */
-    bool share_error; /* the holder is dead and selected */
-    bool has_match, has_other;
+    jobq__buf origin;          /* which they inherit from the holder */
+    bool share_error;          /* the holder is dead and selected */
+    bool has_match, has_other; /* whether any embedded job matches, and whether any does not */
     int error;
 };
 
 /* Gives the job what it would inherit when it is pushed, unless it names an origin itself. */
-static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *m)
+static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *message)
 {
-    const jobq__header own = {.context = m->context, .context_count = m->context_count};
+    const jobq__header own = {.context = message->context, .context_count = message->context_count};
 
     if (jobq__context_find(&own, JOBQ__CONTEXT_ORIGIN).p)
         return 0;
-    m->inherited = (jobq__inherited_tags){jobs->holder->header.tags, .own_kind_wins = true};
-    return jobq_message_add_context(m, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
+    message->inherited = (jobq__inherited_tags){jobs->holder->header.tags, .own_kind_wins = true};
+    return jobq_message_add_context(message, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
                                     jobs->origin.p, jobs->origin.n);
 }
 
-static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *m)
+static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *message)
 {
     jobq_push push = {0};
     jobq_info *job;
-    int rc = inherit_from_holder(jobs, m);
+    int rc = inherit_from_holder(jobs, message);
 
-    rc = rc < 0 ? rc : jobq__message_prepare(m, jobs->holder->record->queue.p, INT32_MAX, &push);
-    m->inherited = (jobq__inherited_tags){0};
-    if (rc == 0 && jobs->share_error && jobq__conf_is_set(m->options, id))
+    rc = rc < 0 ? rc
+                : jobq__message_prepare(message, jobs->holder->record->queue.p, INT32_MAX, &push);
+    message->inherited = (jobq__inherited_tags){0};
+    if (rc == 0 && jobs->share_error && jobq__conf_is_set(message->options, id))
         rc = jobq__id_set_add(&jobs->erasure->failed_with_match, push.id);
     if (rc < 0)
         return rc;
-    if (!(job = jobq__info_from_push(&push, JOBQ_DELAYED)))
+
+    job = jobq__info_from_push(&push, JOBQ_DELAYED);
+    if (!job)
         return jobq__error_nomem();
     rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
     jobs->has_match |= rc > 0;
@@ -114,24 +126,30 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
         jobs->error = compare_embedded_job(jobs, message);
 }
 
-static int keep(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
+static int keep_job(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
 {
     return jobq__id_set_add(&erasure->kept[reason], id);
 }
 
-/* A search also finds a job by the text of an embedded one, which does not make it the person's. */
-static int judge_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs, bool is_selected)
+/* Decides whether a holder stays, after its embedded jobs have been compared with the filter. */
+static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs,
+                               bool is_selected)
 {
     const jobq_record *holder = jobs->holder->record;
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
+    const bool would_lose_others = jobs->has_other && holder->state != JOBQ_DONE;
 
-    if (is_container && jobs->has_match && (!jobs->has_other || holder->state == JOBQ_DONE))
-        return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
-    if (jobs->has_match && (!is_selected || (erasure->selection.filter.search &&
-                                             names_someone_else(erasure, jobs->holder))))
-        return keep(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
-    if (is_selected && jobs->has_other && holder->state != JOBQ_DONE)
-        return keep(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
+    if (jobs->has_match) {
+        /* A container exists only to carry its embedded jobs, so it is erased with them. */
+        if (is_container && !would_lose_others)
+            return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
+        /* A search also selects someone else's job by the text of an embedded one. */
+        if (!is_selected ||
+            (erasure->selection.filter.search && names_someone_else(erasure, jobs->holder)))
+            return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
+    }
+    if (is_selected && would_lose_others)
+        return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
     return 0;
 }
 
@@ -156,9 +174,9 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
     jobq__buf_free(&jobs.origin);
     if (*problem) {
         memcpy(erasure->eraser_problem, problem, sizeof(problem));
-        return keep(erasure, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
+        return keep_job(erasure, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
     }
-    return jobs.error < 0 ? jobs.error : judge_holder(erasure, &jobs, is_selected);
+    return jobs.error < 0 ? jobs.error : decide_about_holder(erasure, &jobs, is_selected);
 }
 
 int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
@@ -173,7 +191,7 @@ int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool
         return 0;
     if (jobq__eraser_handles_job(erasure->run, job))
         return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
-    return is_selected || has_payload ? keep(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
+    return is_selected || has_payload ? keep_job(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
 }
 
 /* ---- origins and chords ---------------------------------------------------------------------- */
@@ -208,7 +226,8 @@ static int visit_job(void *context, const jobq_info *job)
 
     if (rc < 0 || (!origin.p && !chord.p))
         return rc;
-    if (!(related = jobq__arena_alloc(&erasure->arena, sizeof(*related))))
+    related = jobq__arena_alloc(&erasure->arena, sizeof(*related));
+    if (!related)
         return jobq__error_nomem();
     *related = (related_job){.next = list->first,
                              .id = copy_id(erasure, job->record->id),
@@ -249,7 +268,7 @@ static int examine_chords(jobq__erasure *erasure, related_job *first)
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (job->is_erased && job->chord.n > 0)
             rc = jobq__id_set_has(&in_use, job->chord)
-                     ? keep(erasure, job->id, JOBQ__KEPT_SHARES_CHORD)
+                     ? keep_job(erasure, job->id, JOBQ__KEPT_SHARES_CHORD)
                      : jobq__id_set_add(&erased, job->chord);
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (jobq__id_set_has(&erased, job->origin))
@@ -265,10 +284,10 @@ static int examine_chords(jobq__erasure *erasure, related_job *first)
  * tag, there is no doubt: a job inherits it unless it has another of its kind. */
 static int find_undecided(jobq__erasure *erasure, const related_job *first)
 {
-    const jobq_filter *f = &erasure->selection.filter;
+    const jobq_filter *filter = &erasure->selection.filter;
     int rc = 0;
 
-    if (f->tag || (!f->arg && !f->search))
+    if (filter->tag || (!filter->arg && !filter->search))
         return 0;
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (!job->is_erased && !job->names_someone_else &&

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of an erasure (erase.c) that concerns relations between jobs outside flows: embedded
- * jobs (see jobq_eraser), origins and chords (core/job/origin.h). It decides which jobs stay
- * because they are not the person's alone.
+ * Decides which jobs an erasure (the deletion of one person's data, erase.c) must keep because they
+ * also concern other people, as in a Laravel chain or Celery chord with jobs for several customers.
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
- *
- * The functions return 0 or an error code, and change nothing in the store.
+ * The functions fill the fields of jobq__erasure, and change nothing in the store. They return 0 or
+ * an error code.
  */
 #ifndef JOBQ_API_ADMIN_ERASE_RELATED_H
 #define JOBQ_API_ADMIN_ERASE_RELATED_H
 
 #include "api/admin/erasure.h"
 
-/* Adds to `argument_names` what a matching job shows. */
+/* Adds the names of the job's arguments whose value is the searched text to `argument_names`. */
 int jobq__erasure_note_arguments(jobq__erasure *erasure, const jobq_info *job);
 /* Decides whether a job stays because of what only its framework can see. Does nothing for a job
  * without the context entry "$eraser". */

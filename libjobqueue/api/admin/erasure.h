@@ -13,12 +13,12 @@
 
 /* Why a job stays, whether or not it matches. */
 typedef enum {
-    JOBQ__KEPT_NEEDS_ERASER,
-    JOBQ__KEPT_EMBEDS_OTHERS,
-    JOBQ__KEPT_EMBEDS_MATCH,
-    JOBQ__KEPT_SHARES_CHORD,
-    JOBQ__KEPT_HAS_UNDOS,
-    JOBQ__KEPT_NEEDED_BY_UNDOS,
+    JOBQ__KEPT_NEEDS_ERASER,    /* only its framework's adapter (jobq_eraser) can examine it */
+    JOBQ__KEPT_EMBEDS_OTHERS,   /* it matches, but its payload has later jobs that do not */
+    JOBQ__KEPT_EMBEDS_MATCH,    /* it is someone else's, but its payload has a matching job */
+    JOBQ__KEPT_SHARES_CHORD,    /* other people's jobs still need its Celery chord */
+    JOBQ__KEPT_HAS_UNDOS,       /* its steps may still have to be compensated */
+    JOBQ__KEPT_NEEDED_BY_UNDOS, /* it is related to such a job as a parent or child */
     JOBQ__KEPT_REASONS
 } jobq__kept_reason;
 
@@ -31,7 +31,7 @@ typedef struct {
     jobq__id_set argument_names; /* of the arguments that identify the person */
     jobq__id_set failed_with_match; /* embedded jobs and chords that have the error of a match */
 
-    /* Of the latest round: */
+    /* An erasure makes up to two passes ("rounds") over the store. These belong to the latest: */
     jobq__id_set kept[JOBQ__KEPT_REASONS];
     jobq__id_set undecided; /* jobs that do not match, but may hold the person's data */
     bool keeps_selected_job;

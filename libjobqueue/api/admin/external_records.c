@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Erases or reports the failed jobs that frameworks keep (see external_records.h).
+ * Extends an erasure (the deletion of one person's data, erase.c) to the records that a framework
+ * keeps outside the store, such as Laravel's failed_jobs table.
+ *
+ * Only the framework's adapter can delete those, through callbacks that it registers as the
+ * "eraser". The adapter also stores a "notice", a text that says how to erase them. A process
+ * without that eraser shows the notice, and saves the ids of the deleted jobs for a later erasure
+ * that has it.
  */
 #include "api/admin/external_records.h"
 
@@ -26,7 +32,7 @@ static void write_notice(jobq__txn *txn, void *user_data)
     jobq__txn_put(txn, notice->key, notice->value);
 }
 
-/* Workers call this for each failed job, so it takes the claim only for a change. */
+/* Workers call this for each failed job, so it takes a lock only if the notice has changed. */
 int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice)
 {
     jobq_kv item = {0};
@@ -49,10 +55,10 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
 /* The store cannot tell the age, worker or size of a record. */
 static bool can_erase(const jobq__action_run *run)
 {
-    const jobq_filter *f = &run->selection.filter;
+    const jobq_filter *filter = &run->selection.filter;
 
-    return run->queue->eraser.erase && !f->older_than_ms && !f->newer_than_ms && !f->worker &&
-           !f->larger_than;
+    return run->queue->eraser.erase && !filter->older_than_ms && !filter->newer_than_ms &&
+           !filter->worker && !filter->larger_than;
 }
 
 /* ---- pending ids ----------------------------------------------------------------------------- */
@@ -147,7 +153,7 @@ static int report_notice(void *context, jobq_slice queue, jobq_kv item)
                           "the framework's failed jobs cannot be selected by age, worker or size");
     else
         return 0;
-    return set_pending(run, framework, report->erased_jobs, true);
+    return set_pending(run, framework, report->erased_jobs, /* are_pending */ true);
 }
 
 static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
@@ -167,7 +173,7 @@ static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
     if (*problem)
         jobq__action_skip(run, "%s", problem);
     if (rc == 0 && (*problem || had_pending))
-        rc = set_pending(run, framework, &jobs, *problem != '\0');
+        rc = set_pending(run, framework, &jobs, /* are_pending */ *problem != '\0');
     jobq__id_set_free(&jobs);
     return rc;
 }

@@ -2,6 +2,9 @@
  *
  * Defines the public field names, types and order of jobs, steps, statistics, limits, schedules,
  * flows, workers and findings (the results of health checks).
+ *
+ * Each function passes ("emits") the fields one by one to a visitor, which builds JSON or a value
+ * of PHP or Python. All interfaces therefore show the same fields.
  */
 #include "api/admin/fields.h"
 
@@ -40,7 +43,9 @@ void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_m
                .integer = at_ms);
 }
 
-static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t value, int64_t min)
+/* Emits null for a value below `min`, which stands for "not set". */
+static void emit_int_if_at_least(const jobq_field_visitor *v, const char *name, int64_t value,
+                                 int64_t min)
 {
     JOBQ__EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
                .integer = value);
@@ -152,26 +157,26 @@ static void emit_last_error(const jobq_field_visitor *v, const jobq_info *info)
 
 static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
 {
-    jobq_attempt a;
+    jobq_attempt attempt;
 
     jobq__emit_marker(v, "history", JOBQ_FIELD_LIST);
-    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++) {
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
-        jobq__emit_time(v, "started", a.started_at_ms);
-        jobq__emit_time(v, "ended", a.ended_at_ms);
-        jobq__emit_string(v, "worker", a.worker);
-        jobq__emit_string(v, "outcome", a.outcome);
-        jobq__emit_string(v, "class", a.class_name);
-        jobq__emit_string(v, "message", a.message);
+        jobq__emit_time(v, "started", attempt.started_at_ms);
+        jobq__emit_time(v, "ended", attempt.ended_at_ms);
+        jobq__emit_string(v, "worker", attempt.worker);
+        jobq__emit_string(v, "outcome", attempt.outcome);
+        jobq__emit_string(v, "class", attempt.class_name);
+        jobq__emit_string(v, "message", attempt.message);
         JOBQ__EMIT(v, .name = "cpu_time",
-                   .type = a.usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
-                   .real = (double)a.usage.cpu_us / 1e6);
-        emit_int_from(v, "peak_memory", a.usage.peak_kb * 1024, 1);
-        jobq__emit_string(v, "log", a.log);
-        jobq__emit_int(v, "log_dropped", a.log_dropped);
-        if (a.trace)
-            jobq__emit_string(v, "trace", a.trace);
-        if (a.shared)
+                   .type = attempt.usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
+                   .real = (double)attempt.usage.cpu_us / 1e6);
+        emit_int_if_at_least(v, "peak_memory", attempt.usage.peak_kb * 1024, 1);
+        jobq__emit_string(v, "log", attempt.log);
+        jobq__emit_int(v, "log_dropped", attempt.log_dropped);
+        if (attempt.trace)
+            jobq__emit_string(v, "trace", attempt.trace);
+        if (attempt.shared)
             jobq__emit_bool(v, "shared", true);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
@@ -213,6 +218,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
     jobq__emit_options(v, info);
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+
     /* Never null, because the bindings declare it as required. */
     JOBQ__EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,
                .integer = jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS));
@@ -442,14 +448,14 @@ void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_
 void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
 {
     emit_selector(limit, v);
-    emit_int_from(v, "concurrency", limit->concurrency, 1);
-    emit_int_from(v, "rate", limit->rate, 1);
+    emit_int_if_at_least(v, "concurrency", limit->concurrency, 1);
+    emit_int_if_at_least(v, "rate", limit->rate, 1);
     emit_seconds(v, "per", limit->rate ? limit->per_ms : -1);
-    emit_int_from(v, "weight", limit->weight, 1);
+    emit_int_if_at_least(v, "weight", limit->weight, 1);
     JOBQ__EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
                .integer = limit->ordered);
-    emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
-    emit_int_from(v, "rate_used", limit->rate_used, 0);
+    emit_int_if_at_least(v, "concurrency_used", limit->concurrency_used, 0);
+    emit_int_if_at_least(v, "rate_used", limit->rate_used, 0);
     jobq__emit_bool(v, "unreadable", limit->unreadable);
     emit_attribution(limit, v);
 }
@@ -471,7 +477,7 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
     jobq__emit_string(v, "held", schedule->held);
     jobq__emit_time(v, "next_run_at", schedule->next_run_at_ms);
     jobq__emit_time(v, "last_run_at", schedule->last_run_at_ms);
-    emit_int_from(v, "skipped_runs", schedule->skipped_runs, 0);
+    emit_int_if_at_least(v, "skipped_runs", schedule->skipped_runs, 0);
 }
 
 /* ---- flows ----------------------------------------------------------------------------------- */
@@ -481,31 +487,35 @@ static void emit_unless_empty(const jobq_field_visitor *v, const char *name, con
     jobq__emit_string(v, name, *string ? string : NULL);
 }
 
-void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *v)
+static double percent_finished(const jobq_flow_status *flow)
 {
-    const double progress = s->total > 0
-                                ? 100.0 * (double)(s->total - s->pending) / (double)s->total
-                                : 100 * (s->state != JOBQ_FLOW_UNREADABLE);
+    if (flow->total > 0)
+        return 100.0 * (double)(flow->total - flow->pending) / (double)flow->total;
+    return flow->state == JOBQ_FLOW_UNREADABLE ? 0 : 100;
+}
 
-    jobq__emit_string(v, "id", s->id);
-    jobq__emit_string(v, "kind", jobq_flow_kind_name(s->kind));
-    jobq__emit_string(v, "name", s->name);
-    jobq__emit_string(v, "queue", s->queue);
-    jobq__emit_string(v, "state", jobq_flow_state_name(s->state));
-    jobq__emit_int(v, "total", s->total);
-    jobq__emit_int(v, "pending", s->pending);
-    jobq__emit_int(v, "done", s->done);
-    jobq__emit_int(v, "failed", s->failed);
-    jobq__emit_int(v, "skipped", s->skipped);
-    jobq__emit_int(v, "dead", s->dead);
-    JOBQ__EMIT(v, .name = "progress", .type = JOBQ_FIELD_REAL, .real = progress);
+void jobq_flow_fields(const jobq_flow_status *flow, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "id", flow->id);
+    jobq__emit_string(v, "kind", jobq_flow_kind_name(flow->kind));
+    jobq__emit_string(v, "name", flow->name);
+    jobq__emit_string(v, "queue", flow->queue);
+    jobq__emit_string(v, "state", jobq_flow_state_name(flow->state));
+    jobq__emit_int(v, "total", flow->total);
+    jobq__emit_int(v, "pending", flow->pending);
+    jobq__emit_int(v, "done", flow->done);
+    jobq__emit_int(v, "failed", flow->failed);
+    jobq__emit_int(v, "skipped", flow->skipped);
+    jobq__emit_int(v, "dead", flow->dead);
+    JOBQ__EMIT(v, .name = "progress", .type = JOBQ_FIELD_REAL, .real = percent_finished(flow));
+
     /* Never null, because the bindings declare it as required. */
-    JOBQ__EMIT(v, .name = "created_at", .type = JOBQ_FIELD_TIME, .integer = s->created_at_ms);
-    jobq__emit_time(v, "finished_at", s->finished_at_ms);
-    emit_unless_empty(v, "failed_job_id", s->failed_job_id);
-    emit_unless_empty(v, "failed_key", s->failed_key);
-    emit_unless_empty(v, "failed_name", s->failed_name);
-    emit_unless_empty(v, "failed_error", s->failed_error);
+    JOBQ__EMIT(v, .name = "created_at", .type = JOBQ_FIELD_TIME, .integer = flow->created_at_ms);
+    jobq__emit_time(v, "finished_at", flow->finished_at_ms);
+    emit_unless_empty(v, "failed_job_id", flow->failed_job_id);
+    emit_unless_empty(v, "failed_key", flow->failed_key);
+    emit_unless_empty(v, "failed_name", flow->failed_name);
+    emit_unless_empty(v, "failed_error", flow->failed_error);
 }
 
 void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_visitor *v)
@@ -533,36 +543,36 @@ static void emit_worker_list(const jobq_field_visitor *v, const char *name, cons
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
 }
 
-void jobq_worker_fields(const jobq_worker_info *w, const jobq_field_visitor *v)
+void jobq_worker_fields(const jobq_worker_info *worker, const jobq_field_visitor *v)
 {
-    jobq__emit_string(v, "id", w->id);
-    jobq__emit_string(v, "host", w->host);
-    jobq__emit_string(v, "name", w->name);
-    emit_worker_list(v, "queues", w->queues);
-    emit_worker_list(v, "handlers", w->handlers);
-    jobq__emit_int(v, "pid", w->pid);
-    jobq__emit_int(v, "processes", w->processes);
-    jobq__emit_int(v, "running", w->running);
-    jobq__emit_int(v, "reserved", w->reserved);
-    jobq__emit_time(v, "started_at", w->started_at_ms);
-    jobq__emit_time(v, "lease_expires_at", w->lease_expires_at_ms);
-    emit_seconds(v, "lease", w->lease_ms);
-    jobq__emit_string(v, "state", jobq__worker_state_name(w->state));
+    jobq__emit_string(v, "id", worker->id);
+    jobq__emit_string(v, "host", worker->host);
+    jobq__emit_string(v, "name", worker->name);
+    emit_worker_list(v, "queues", worker->queues);
+    emit_worker_list(v, "handlers", worker->handlers);
+    jobq__emit_int(v, "pid", worker->pid);
+    jobq__emit_int(v, "processes", worker->processes);
+    jobq__emit_int(v, "running", worker->running);
+    jobq__emit_int(v, "reserved", worker->reserved);
+    jobq__emit_time(v, "started_at", worker->started_at_ms);
+    jobq__emit_time(v, "lease_expires_at", worker->lease_expires_at_ms);
+    emit_seconds(v, "lease", worker->lease_ms);
+    jobq__emit_string(v, "state", jobq__worker_state_name(worker->state));
 }
 
-void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *w)
+void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *worker)
 {
-    jobq__emit_bool(v, "responsive", !w->is_unresponsive);
+    jobq__emit_bool(v, "responsive", !worker->is_unresponsive);
     jobq__emit_marker(v, "children", JOBQ_FIELD_LIST);
-    for (size_t i = 0; i < w->child_count; i++)
-        jobq__emit_int(v, NULL, w->child_pids[i]);
+    for (size_t i = 0; i < worker->child_count; i++)
+        jobq__emit_int(v, NULL, worker->child_pids[i]);
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
     jobq__emit_marker(v, "jobs", JOBQ_FIELD_LIST);
-    for (size_t i = 0; i < w->job_count; i++) {
+    for (size_t i = 0; i < worker->job_count; i++) {
         jobq__emit_map(v, NULL, JOBQ_RECORD_PLAIN);
-        jobq__emit_string(v, "id", w->jobs[i].id);
-        jobq__emit_int(v, "pid", w->jobs[i].pid);
-        jobq__emit_time(v, "started_at", w->jobs[i].started_at_ms);
+        jobq__emit_string(v, "id", worker->jobs[i].id);
+        jobq__emit_int(v, "pid", worker->jobs[i].pid);
+        jobq__emit_time(v, "started_at", worker->jobs[i].started_at_ms);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
@@ -570,7 +580,9 @@ void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_inf
 
 const char *jobq_finding_severity_name(jobq_finding_severity severity)
 {
-    return severity == JOBQ_FINDING_OK ? "ok" : severity == JOBQ_FINDING_NOTE ? "note" : "problem";
+    if (severity == JOBQ_FINDING_OK)
+        return "ok";
+    return severity == JOBQ_FINDING_NOTE ? "note" : "problem";
 }
 
 void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *v)

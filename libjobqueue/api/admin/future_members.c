@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compares the members that running flows have not enqueued yet with an action's filter.
- *
- * A flow is a chain, batch or graph of jobs, which are its "members". An action retries, cancels,
- * deletes or moves the jobs that an operator has selected (action.c).
+ * Warns about matching jobs that a cancellation or deletion by filter cannot reach. The later jobs
+ * ("members") of a chain or graph (a "flow") are in no queue yet; the flow stores them until their
+ * turn. This file compares them with the filter and counts the matches as skipped, so that the
+ * command does not claim success while such jobs may still run.
  */
 #include "api/admin/future_members.h"
 
@@ -19,26 +19,27 @@ enum { PAGE_ITEMS = 100 /* flows or members per read; a member's record includes
 typedef struct {
     jobq_slice flow;
     int64_t index, created_at_ms;
-} member;
+} future_member;
 
 typedef struct {
     jobq__action_run *run;
-    jobq__txn flows;            /* on their home queue */
-    member pending[PAGE_ITEMS]; /* their records have not been read yet */
+    jobq__txn flows;                   /* reads the queue in which the flows are stored */
+    future_member pending[PAGE_ITEMS]; /* their records have not been read yet */
     size_t pending_count;
     int64_t flow_count; /* running chains and graphs */
 } search;
 
 /* Returns 1, 0 or JOBQ_ENOMEM. */
-static int matches_filter(const search *self, const member *m, jobq_slice encoded_push)
+static int matches_filter(const search *self, const future_member *member, jobq_slice encoded_push)
 {
     jobq__decoder in = jobq__decoder_of(encoded_push);
     jobq_push push = {0};
 
     jobq__decode_push(&in, &push);
     /* A member is as old as its flow. */
-    return in.failed ? 0
-                     : jobq__selection_matches_push(&self->run->selection, &push, m->created_at_ms);
+    return in.failed
+               ? 0
+               : jobq__selection_matches_push(&self->run->selection, &push, member->created_at_ms);
 }
 
 static void skip_member(jobq__action_run *run, jobq_slice flow)
@@ -52,20 +53,20 @@ static void skip_member(jobq__action_run *run, jobq_slice flow)
 
 static void check_pending(search *self)
 {
-    const member *end = self->pending + self->pending_count;
+    const future_member *end = self->pending + self->pending_count;
     jobq__txn txn;
 
     jobq__txn_init(&txn, self->flows.store, self->flows.queue);
     jobq__txn_fail(&txn, self->flows.error);
-    for (const member *m = self->pending; m < end; m++)
-        jobq__txn_prefetch(&txn, jobq__member_node_key(&txn, m->flow, m->index));
-    for (const member *m = self->pending; m < end; m++) {
-        const jobq_slice push = jobq__node_get(&txn, m->flow, m->index).push;
-        const int matches = push.n > 0 ? matches_filter(self, m, push) : 0;
+    for (const future_member *member = self->pending; member < end; member++)
+        jobq__txn_prefetch(&txn, jobq__member_node_key(&txn, member->flow, member->index));
+    for (const future_member *member = self->pending; member < end; member++) {
+        const jobq_slice push = jobq__node_get(&txn, member->flow, member->index).push;
+        const int matches = push.n > 0 ? matches_filter(self, member, push) : 0;
 
         jobq__txn_fail(&txn, matches);
         if (matches > 0)
-            skip_member(self->run, m->flow);
+            skip_member(self->run, member->flow);
     }
     jobq__txn_fail(&self->flows, txn.error);
     jobq__txn_free(&txn);
@@ -81,7 +82,7 @@ static void add_members(search *self, jobq_slice flow)
         return;
     self->flow_count++;
     for (int64_t index = 0; index < summary.created && !self->flows.error; index++) {
-        self->pending[self->pending_count++] = (member){flow, index, summary.created_at_ms};
+        self->pending[self->pending_count++] = (future_member){flow, index, summary.created_at_ms};
         if (self->pending_count == PAGE_ITEMS)
             check_pending(self);
     }
@@ -107,13 +108,18 @@ static int search_queue(search *self, jobq_slice home)
     page = jobq__txn_prefix_range(txn, jobq__flow_unfinished_key(txn, jobq__slice(NULL, 0)),
                                   PAGE_ITEMS);
     while (jobq__txn_next_page(txn, &page)) {
-        for (size_t i = 0; i < page.count; i++)
-            if ((flow = flow_of_key(page.items[i].key)).p)
+        for (size_t i = 0; i < page.count; i++) {
+            flow = flow_of_key(page.items[i].key);
+            if (flow.p)
                 jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, flow));
-        for (size_t i = 0; i < page.count; i++)
-            if ((flow = flow_of_key(page.items[i].key)).p)
+        }
+        for (size_t i = 0; i < page.count; i++) {
+            flow = flow_of_key(page.items[i].key);
+            if (flow.p)
                 add_members(self, flow);
+        }
     }
+
     check_pending(self);
     rc = txn->error;
     jobq__txn_free(txn);

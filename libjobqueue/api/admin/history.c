@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists, finds and filters the summaries of done jobs (see history.h).
+ * Reads the history of done jobs. A job is normally deleted when it completes, and leaves only a
+ * "summary" with its id, name, arguments and timings. Workers store the summaries in "chunks",
+ * about one per process and second (core/history.h). This file presents them as ordinary jobs in
+ * the state "done", so that they can be listed, found and filtered like the others.
  */
 #include "api/admin/history.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -126,7 +130,7 @@ static int parse_cursor(const char *text, position *out)
 {
     int64_t *const numbers[] = {&out->at_ms, &out->key, &out->left};
 
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++) {
         const size_t n = strcspn(text, ".");
 
         if (!jobq__str_int(text, n, numbers[i]) || *numbers[i] < 0)
@@ -149,22 +153,29 @@ static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after
     position at = {chunk->at_ms, jobq__chunk_key(chunk), 0};
     jobq__buf jobs = {0}, scratch = {0};
     jobq__ended_attempt job;
+    jobq_slice data = chunk->data;
     int64_t wanted = INT64_MAX;
     char cursor[CURSOR_SIZE];
     bool ok;
 
+    /* An earlier page may have returned this chunk, or its newer part. */
     if (at.at_ms == after.at_ms && at.key >= after.key)
         wanted = at.key == after.key ? after.left : 0;
-    for (jobq_slice data = chunk->data; at.left < wanted && jobq__summary_read(&data, &job);
-         at.left++) {
+
+    /* A chunk can only be decoded oldest first, so its summaries are collected and reversed. */
+    while (at.left < wanted && jobq__summary_read(&data, &job)) {
         job.queue = chunk->queue;
         jobq__buf_add(&jobs, &job, sizeof(job));
+        at.left++;
     }
-    for (ok = !jobs.failed; ok && at.left-- > 0 && out->count < limit;) {
+    ok = !jobs.failed;
+    while (ok && at.left > 0 && out->count < limit) {
         const jobq__ended_attempt *array = (const void *)jobs.p;
 
+        at.left--;
         ok = add_record(out, &array[at.left], format_cursor(at, cursor), &scratch);
     }
+
     jobq__buf_free(&jobs);
     jobq__buf_free(&scratch);
     return ok ? 0 : jobq__error_nomem();
@@ -191,7 +202,9 @@ int jobq__history_list(jobq_queue *queue, const char *name, const char *after, b
     char cursor[CURSOR_SIZE];
     int rc = open_reader(queue, name, &reader);
 
-    if (rc < 0 || (*after && (rc = parse_cursor(after, &start)) < 0))
+    if (rc == 0 && *after)
+        rc = parse_cursor(after, &start);
+    if (rc < 0)
         return rc;
     reader.before_ms = start.at_ms + 1;
     reader.is_short = is_short;
@@ -243,7 +256,10 @@ static int find_summary(jobq_queue *queue, const char *name, jobq_slice id, int6
     jobq__history_reader reader;
     int rc = open_reader(queue, name, &reader);
 
-    while (rc == 0 && (rc = jobq__count_if_failed(queue, jobq__history_read(&reader))) == 0) {
+    while (rc == 0) {
+        rc = jobq__count_if_failed(queue, jobq__history_read(&reader));
+        if (rc != 0)
+            break;
         search_page(&reader, id, &found);
         if (found.id.p)
             break;
@@ -267,7 +283,8 @@ static int find_job(jobq_queue *queue, const char *name, jobq_slice id, int64_t 
     const jobq_record *stored = rc == 0 ? (*info_out)->record : NULL;
     jobq_info *summary = NULL;
 
-    /* Summaries are best effort, so an error only leaves the job without arguments. */
+    /* A done job that is stored without its payload gets its arguments from its summary. Summaries
+     * are best effort, so an error is ignored. */
     if (stored && stored->state == JOBQ_DONE && stored->body.n == 0 &&
         find_summary(queue, stored->queue.p, id, budget_ms, &summary) == 0)
         jobq__info_copy_arguments(*info_out, summary);
@@ -319,11 +336,13 @@ int jobq__history_index_load(jobq__history_index *index, jobq_queue *queue, jobq
     index->queue = jobq__arena_slice(&index->arena, name.p, name.n);
     if (!index->queue.p)
         return jobq__error_nomem();
+
     for (rc = open_reader(queue, index->queue.p, &reader); rc == 0 && !reader.is_at_end;) {
         rc = jobq__count_if_failed(queue, jobq__history_read(&reader));
         for (size_t i = 0; i < reader.count && rc == 0; i++)
             rc = index_chunk(index, &reader.chunks[i]);
     }
+
     if (index->items.n > 0)
         qsort(index->items.p, index->items.n / sizeof(index_item), sizeof(index_item),
               compare_items);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists, finds and filters the summaries of done jobs (core/history.h).
+ * Lists, finds and filters the history of done jobs. It consists of "summaries", the short records
+ * that remain when completed jobs are deleted (core/history.h).
  */
 #ifndef JOBQ_API_ADMIN_HISTORY_H
 #define JOBQ_API_ADMIN_HISTORY_H

@@ -4,6 +4,7 @@
  * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -27,11 +28,11 @@ static int search_page(void *context, const jobq_batch *page)
 {
     key_search *search = context;
 
-    for (const jobq_record *r = page->first; r; r = r->next)
-        if (r->unique.p && jobq__slice_equal(r->unique, search->job->unique) &&
-            !jobq__slice_equal(r->id, search->job->id) && r->id.n < JOBQ_ID_SIZE) {
-            memcpy(search->owner, r->id.p, r->id.n);
-            search->owner[r->id.n] = '\0';
+    for (const jobq_record *other = page->first; other; other = other->next)
+        if (other->unique.p && jobq__slice_equal(other->unique, search->job->unique) &&
+            !jobq__slice_equal(other->id, search->job->id) && other->id.n < JOBQ_ID_SIZE) {
+            memcpy(search->owner, other->id.p, other->id.n);
+            search->owner[other->id.n] = '\0';
             return 1;
         }
     return --search->pages_left == 0;
@@ -48,7 +49,7 @@ int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owne
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     search.job = info->record;
-    for (size_t i = 0; rc == 0 && search.job->unique.p && i < sizeof(states); i++) {
+    for (size_t i = 0; rc == 0 && search.job->unique.p && i < JOBQ_ARRAY_LENGTH(states); i++) {
         const jobq_list_params listing = {.queue = info->record->queue,
                                           .state = states[i],
                                           .limit = PAGE_LIMIT,
@@ -64,6 +65,7 @@ int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owne
 
 enum { MESSAGE_SIZE = 900 };
 
+/* The ids that have failed with the same code. A message names the first and counts the rest. */
 typedef struct {
     const char *first; /* NULL if the group is empty */
     size_t more;
@@ -76,8 +78,10 @@ static failure_group group_by_code(const char *const *ids, size_t n, const int *
     for (size_t i = 0; i < n; i++) {
         if (results[i] != code)
             continue;
-        group.more += group.first != NULL;
-        group.first = group.first ? group.first : ids[i];
+        if (group.first)
+            group.more++;
+        else
+            group.first = ids[i];
     }
     return group;
 }

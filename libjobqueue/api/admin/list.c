@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds and lists jobs. The resulting jobq_info objects are implemented in core/job/info.c.
+ *
+ * A jobq__page owns the memory of the records that one store call has returned. It is reference
+ * counted, so that a jobq_info can outlive its list.
  */
 #include "api/admin/list.h"
 
@@ -30,23 +33,27 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
 {
     const jobq_record *record = NULL;
     jobq_info *info = NULL;
-    jobq__page *p;
+    jobq__page *page;
     int rc;
 
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return jobq__error_job_not_found(id ? jobq__slice(id, n) : jobq__slice_text(""));
-    p = jobq__page_new();
-    if (!p)
+    page = jobq__page_new();
+    if (!page)
         return JOBQ_ENOMEM;
+
     rc = queue_name.p ? 0 : jobq__deferred_apply(queue->store, queue_name);
-    rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &p->batch);
-    record = p->batch.first;
+    rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &page->batch);
+    record = page->batch.first;
     rc = jobq__count_if_failed(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && (!record || jobq__queue_is_internal(record->queue))))
         rc = jobq__error_job_not_found(jobq__slice(id, n));
-    if (rc == 0 && !(info = jobq__info_new(p, record)))
-        rc = JOBQ_ENOMEM;
-    jobq__page_release(p);
+    if (rc == 0) {
+        info = jobq__info_new(page, record);
+        if (!info)
+            rc = JOBQ_ENOMEM;
+    }
+    jobq__page_release(page);
     if (rc == 0)
         *info_out = info;
     return rc;
@@ -55,18 +62,22 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out)
 {
-    jobq__page *p = jobq__page_new();
+    jobq__page *page = jobq__page_new();
     int rc;
 
     *info_out = NULL;
-    if (!p)
+    if (!page)
         return JOBQ_ENOMEM;
-    rc = (omits_large ? jobq__store_find_brief : jobq__store_find)(queue->store, job->queue,
-                                                                   job->id, &p->batch);
-    if (rc == 0 && p->batch.first && p->batch.first->state == job->state &&
-        !(*info_out = jobq__info_new(p, p->batch.first)))
-        rc = JOBQ_ENOMEM;
-    jobq__page_release(p);
+    if (omits_large)
+        rc = jobq__store_find_brief(queue->store, job->queue, job->id, &page->batch);
+    else
+        rc = jobq__store_find(queue->store, job->queue, job->id, &page->batch);
+    if (rc == 0 && page->batch.first && page->batch.first->state == job->state) {
+        *info_out = jobq__info_new(page, page->batch.first);
+        if (!*info_out)
+            rc = JOBQ_ENOMEM;
+    }
+    jobq__page_release(page);
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
 }
 
@@ -91,7 +102,7 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
 
 /* A failure hook is an internal job that runs a dead job's `failed` callback. The dead job may have
  * been retried since, so this restores the state, reason and error that it died with. */
-static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__dead_job *dead_job)
+static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq__dead_job *dead_job)
 {
     const jobq__job_error job_error = {.class_name = dead_job->class_name,
                                        .message = dead_job->message};
@@ -105,65 +116,67 @@ static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__de
         return 0;
     jobq__job_error_write(&buf, &job_error);
     if (buf.n)
-        record->error = jobq_batch_copy(&p->batch, buf.p, buf.n);
+        record->error = jobq_batch_copy(&page->batch, buf.p, buf.n);
     jobq__buf_free(&buf);
     return record->error.p ? 0 : jobq__error_nomem();
 }
 
 /* Reconstructs the record of a deleted job from its failure hook. */
-static jobq_record *make_record(jobq__page *p, const jobq_record *hook,
+static jobq_record *make_record(jobq__page *page, const jobq_record *hook,
                                 const jobq__dead_job *dead_job)
 {
-    jobq_record *record = jobq_batch_add(&p->batch);
+    jobq_record *record = jobq_batch_add(&page->batch);
     const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
 
     if (!record)
         return NULL;
     record->id = dead_job->id;
-    record->name = jobq_batch_copy(&p->batch, hook->name.p, hook->name.n);
-    record->queue = jobq_batch_copy(&p->batch, queue.p, queue.n);
+    record->name = jobq_batch_copy(&page->batch, hook->name.p, hook->name.n);
+    record->queue = jobq_batch_copy(&page->batch, queue.p, queue.n);
     record->version = hook->version;
     record->enqueued_at_ms = hook->enqueued_at_ms;
     return record->name.p && record->queue.p ? record : NULL;
 }
 
-static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *deleted)
+static int load_dead_job(jobq_queue *queue, jobq__page *page, const jobq_record *hook,
+                         bool *deleted)
 {
     jobq__dead_job dead_job = {0};
     jobq_record *record;
     int rc;
 
     *deleted = false;
-    if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
+    if (!jobq__failure_hook_read(hook->body, &page->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
     rc = jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
-                          &p->batch);
+                          &page->batch);
     if (rc == JOBQ_ENOTFOUND) /* it may have moved to another queue */
-        rc = jobq__store_find(queue->store, jobq__slice(NULL, 0), dead_job.id, &p->batch);
+        rc = jobq__store_find(queue->store, jobq__slice(NULL, 0), dead_job.id, &page->batch);
     rc = jobq__count_if_failed(queue, rc);
-    record = rc == 0 ? p->batch.first : NULL;
+    record = rc == 0 ? page->batch.first : NULL;
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
+
     jobq__error_clear();
     if (record && record->state == JOBQ_DEAD)
         return 0;
     *deleted = !record;
     if (!record)
-        record = make_record(p, hook, &dead_job);
-    return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
+        record = make_record(page, hook, &dead_job);
+    return record ? restore_dead_state(page, record, &dead_job) : jobq__error_nomem();
 }
 
 int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
 {
-    jobq__page *p = jobq__page_new();
+    jobq__page *page = jobq__page_new();
     jobq_info *info = NULL;
     bool deleted = false;
-    int rc = p ? load_dead_job(queue, p, hook, &deleted) : JOBQ_ENOMEM;
+    int rc = page ? load_dead_job(queue, page, hook, &deleted) : JOBQ_ENOMEM;
 
     if (rc == 0)
-        info = jobq__info_new(p, p->batch.first);
-    jobq__page_release(p);
+        info = jobq__info_new(page, page->batch.first);
+    jobq__page_release(page);
     if (!info)
         return rc < 0 ? rc : JOBQ_ENOMEM;
     info->deleted = deleted;
@@ -181,16 +194,17 @@ typedef struct {
 } packed_job;
 
 /* Returns the record's i-th slice, or NULL after the last. */
-static jobq_slice *slice_at(jobq_record *r, size_t i)
+static jobq_slice *slice_at(jobq_record *record, size_t i)
 {
-    jobq_slice *const fields[] = {&r->id,          &r->queue,  &r->name,         &r->header,
-                                  &r->body,        &r->unique, &r->group,        &r->error,
-                                  &r->reserved_by, &r->cursor, &r->stored_result};
+    jobq_slice *const fields[] = {&record->id,     &record->queue,        &record->name,
+                                  &record->header, &record->body,         &record->unique,
+                                  &record->group,  &record->error,        &record->reserved_by,
+                                  &record->cursor, &record->stored_result};
     const size_t count = JOBQ_ARRAY_LENGTH(fields);
 
     if (i < count)
         return fields[i];
-    return i - count < r->history_count ? &r->history[i - count] : NULL;
+    return i - count < record->history_count ? &record->history[i - count] : NULL;
 }
 
 jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena)
@@ -230,19 +244,19 @@ static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *by
 
 jobq_info *jobq__info_unpack(jobq_slice packed)
 {
-    jobq__page *p = jobq__page_new();
-    packed_job *job = p ? jobq_batch_alloc(&p->batch, sizeof(*job)) : NULL;
+    jobq__page *page = jobq__page_new();
+    packed_job *job = page ? jobq_batch_alloc(&page->batch, sizeof(*job)) : NULL;
     jobq_info *info = NULL;
 
     if (job) {
         memcpy(job, packed.p, sizeof(*job));
         job->record.next = NULL;
     }
-    if (job && unpack_slices(&p->batch, &job->record, (const char *)packed.p + sizeof(*job)))
-        info = jobq__info_new(p, &job->record);
+    if (job && unpack_slices(&page->batch, &job->record, (const char *)packed.p + sizeof(*job)))
+        info = jobq__info_new(page, &job->record);
     if (info)
         info->deleted = job->deleted;
-    jobq__page_release(p);
+    jobq__page_release(page);
     return info;
 }
 
@@ -261,13 +275,17 @@ void jobq_list_free(jobq_list *list)
 
 static int fill_list(jobq_list *list, jobq_slice next)
 {
-    if (next.p && !(list->next = jobq__arena_copy(&list->page->batch.arena, next.p, next.n)))
-        return jobq__error_nomem();
+    if (next.p) {
+        list->next = jobq__arena_copy(&list->page->batch.arena, next.p, next.n);
+        if (!list->next)
+            return jobq__error_nomem();
+    }
+
     list->infos = jobq__zalloc(list->page->batch.count * sizeof(jobq_info *));
     if (!list->infos)
         return jobq__error_nomem();
-    for (const jobq_record *r = list->page->batch.first; r; r = r->next) {
-        list->infos[list->count] = jobq__info_new(list->page, r);
+    for (const jobq_record *record = list->page->batch.first; record; record = record->next) {
+        list->infos[list->count] = jobq__info_new(list->page, record);
         if (!list->infos[list->count])
             return JOBQ_ENOMEM;
         list->count++;
@@ -279,7 +297,9 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_o
 {
     jobq_list *list = jobq__zalloc(sizeof(*list));
 
-    if (list && (list->page = jobq__page_new()) != NULL) {
+    if (list)
+        list->page = jobq__page_new();
+    if (list && list->page) {
         list->page->batch = *batch;
         *batch = (jobq_batch){0};
     }
@@ -294,13 +314,13 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_o
 
 int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
-    jobq_list_params l = *params;
+    jobq_list_params listing = *params;
     jobq_batch batch = {0};
     int rc;
 
-    l.out = &batch;
-    rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
-    rc = rc < 0 ? rc : jobq__list_from_batch(&batch, l.next, list_out);
+    listing.out = &batch;
+    rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &listing));
+    rc = rc < 0 ? rc : jobq__list_from_batch(&batch, listing.next, list_out);
     jobq__batch_free(&batch);
     return rc;
 }
@@ -358,11 +378,11 @@ int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *
 int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
                     const char *after, jobq_list **list_out)
 {
-    jobq_list_params l = {.queue = jobq__slice(name, n),
-                          .state = (uint8_t)state,
-                          .reason = JOBQ_REASON_ANY_FAILURE,
-                          .limit = limit,
-                          .after = jobq__slice_text(after)};
+    jobq_list_params listing = {.queue = jobq__slice(name, n),
+                                .state = (uint8_t)state,
+                                .reason = JOBQ_REASON_ANY_FAILURE,
+                                .limit = limit,
+                                .after = jobq__slice_text(after)};
     int rc;
 
     jobq__error_clear();
@@ -371,7 +391,7 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
             "state", "state must be ready, delayed, blocked, reserved, done or dead, got %d",
             (int)state);
     rc = jobq__check_queue(name, n);
-    return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
+    return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
 }
 
 size_t jobq_list_count(const jobq_list *list)

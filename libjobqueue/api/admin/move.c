@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue (rule F11), from one source queue at a time.
+ * Implements "jobqueue move", which moves waiting or dead jobs to another queue while workers keep
+ * running. It handles one source queue at a time, in passes. A pass:
  *
- * A pass collects the matching jobs, and then gives them to the store in the order in which they
- * would have run, because a worker may start the first before the next has arrived. As in remove.c,
- * the passes are repeated for the jobs that changed their state or were prefetched. Only the last
- * pass over a queue reports the jobs that it skips.
+ * 1. collects the matching jobs as "candidates";
+ * 2. refuses those that depend on their queue, such as part of an ordered group (move_check.h);
+ * 3. moves the rest in the order in which they would have run, because a worker of the target may
+ *    start the first before the next has arrived.
+ *
+ * A pass can miss a job that changes its state, and cannot move one that a worker has prefetched (a
+ * "held" job). Passes are therefore repeated until several have found nothing, or held jobs have
+ * been awaited for MAX_WAIT_MS. Only the last pass over a queue reports the jobs that it skips.
  */
 #include "api/admin/move.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,7 +44,7 @@ typedef struct {
     const char *refusal; /* why it stays, or NULL */
     int64_t available_at_ms, sequence, fence;
     size_t number; /* the order of collection */
-    bool is_dead, is_cancelled, has_key, has_lane;
+    bool is_dead, is_cancelled, has_unique_key, is_grouped;
 } candidate;
 
 typedef struct {
@@ -50,7 +56,7 @@ typedef struct {
     jobq_workers *workers;
     bool sees_whole_groups;      /* the pass reads all unfinished jobs of the groups */
     jobq__id_set partial_groups; /* those that have a job which must stay */
-    int64_t room;                /* in the target */
+    int64_t room;                /* how many more jobs the target's capacity allows */
     int64_t moved, held;
 } move_pass;
 
@@ -71,8 +77,9 @@ static candidate *candidates_of(const move_pass *pass)
     return (void *)pass->candidates.p;
 }
 
-/* An admission has replaced the job's due time, and the target does not let it go first. The time
- * of its push keeps it ahead of the jobs that were behind it. */
+/* Returns the due time that keeps the job's place in the target. A job that a limit has let through
+ * ("admitted"), or that was put at the front, loses that status in the move. The time of its push
+ * keeps it ahead of the jobs that were behind it. */
 static int64_t position_time(const jobq_record *job)
 {
     const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
@@ -94,13 +101,14 @@ static int add_candidate(move_pass *pass, const jobq_info *info)
                       .number = pass->count++,
                       .is_dead = is_dead,
                       .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
-                      .has_key = job->unique.p != NULL,
-                      .has_lane = job->group.p != NULL};
+                      .has_unique_key = job->unique.p != NULL,
+                      .is_grouped = job->group.p != NULL};
     const int rc = jobq__move_check_job(pass->store, job, &item.refusal);
 
     jobq__buf_add(&pass->candidates, &item, sizeof(item));
-    return item.id && item.queue && item.group && !pass->candidates.failed ? rc
-                                                                           : jobq__error_nomem();
+    if (!item.id || !item.queue || !item.group || pass->candidates.failed)
+        return jobq__error_nomem();
+    return rc;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -248,36 +256,47 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
         ids[i] = jobq__slice_text(batch[i]->id);
         fences[i] = batch[i]->fence;
         times[i] = batch[i]->available_at_ms;
-        needs_store |= batch[i]->has_key;
+        needs_store |= batch[i]->has_unique_key;
     }
-    if (needs_store && (rc = jobq__store_change_queue(pass->store, &change)) < 0)
-        return jobq__count_if_failed(pass->run->queue, rc);
+
+    if (needs_store) {
+        rc = jobq__store_change_queue(pass->store, &change);
+        if (rc < 0)
+            return jobq__count_if_failed(pass->run->queue, rc);
+    }
+
     for (size_t i = 0; i < n; i++) {
         /* Otherwise a dry run would report the jobs that workers have just taken. */
         if (results[i] != JOBQ_ENOTFOUND || !change.dry_run)
             batch[i]->refusal = explain_result(results[i]);
-        pass->held += results[i] == JOBQ_ENOTFOUND;
-        pass->moved += results[i] == 0;
-        pass->room -= results[i] == 0 && !batch[i]->is_cancelled;
+        if (results[i] == JOBQ_ENOTFOUND)
+            pass->held++;
+        if (results[i] != 0)
+            continue;
+        pass->moved++;
+        if (!batch[i]->is_cancelled) /* cancelled jobs do not count towards a capacity */
+            pass->room--;
     }
     return jobq__action_count(pass->run, pass->moved - moved_before);
 }
 
-/* A source may have no worker to find out that the jobs of its groups have left. */
+/* Deletes the state of the groups whose jobs have all left. A worker would do that, but the source
+ * queue may have none. */
 static void update_sources(const move_pass *pass)
 {
     const candidate *jobs = candidates_of(pass);
     const char *updated = "";
 
     for (size_t i = 0; i < pass->count; i++)
-        if (jobs[i].has_lane && !jobs[i].refusal && strcmp(jobs[i].queue, updated) != 0) {
+        if (jobs[i].is_grouped && !jobs[i].refusal && strcmp(jobs[i].queue, updated) != 0) {
             updated = jobs[i].queue;
             jobq__coordinator_drop_empty_groups(pass->store, jobq__slice_text(updated));
         }
 }
 
-/* Despite a budget, this works for as long as the call has taken to find the jobs, so that reading
- * them again takes at most half of the time. */
+/* Checks, sorts and moves the candidates. If the action's time budget ends this early, the next
+ * call must collect them again. To keep that below half of the total time, this continues for at
+ * least as long as collecting them took. */
 static int move_candidates(move_pass *pass)
 {
     const jobq_action *action = pass->run->action;
@@ -352,7 +371,7 @@ int jobq__move_ids(jobq__action_run *run)
 
 /* ---- by filter ------------------------------------------------------------------------------- */
 
-/* The action's cursor. */
+/* Where the next call continues if the action's time budget runs out. */
 typedef struct {
     int64_t empty_passes, waited_ms;
     char queue[JOBQ_SCAN_CURSOR_SIZE];
@@ -364,10 +383,11 @@ static int select_job(void *context, const jobq_info *info)
     move_pass *pass = context;
     const jobq_record *job = info->record;
     const int matches = jobq__selection_matches(&pass->run->selection, info, pass->store);
-    const bool has_turn = job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
+    const bool has_begun_turn =
+        job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
     const bool is_left = !matches && job->enqueued_at_ms <= pass->run->selection.until_ms;
 
-    if (info->group.p && (has_turn || is_left) &&
+    if (info->group.p && (has_begun_turn || is_left) &&
         jobq__id_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
@@ -383,8 +403,11 @@ static int visit_job(void *context, const jobq_info *job)
 
     if (job->record->state != JOBQ_RESERVED)
         return add_candidate(pass, job);
-    if (!pass->workers && (rc = jobq_queue_workers(pass->run->queue, &pass->workers)) < 0)
-        return rc;
+    if (!pass->workers) {
+        rc = jobq_queue_workers(pass->run->queue, &pass->workers);
+        if (rc < 0)
+            return rc;
+    }
     worker = jobq__workers_find(pass->workers, job->record->reserved_by);
     if (worker && (worker->job_count == JOBQ_MAX_RUNNING_JOBS ||
                    jobq__worker_is_running(worker, job->record->id.p)))
@@ -414,6 +437,7 @@ static bool needs_another_pass(const move_pass *pass, progress *at, int64_t star
         return false;
     if (pass->moved + pass->held == 0)
         return ++at->empty_passes < EMPTY_PASSES;
+
     at->empty_passes = 0;
     if (pass->moved > 0) {
         at->waited_ms = 0;
@@ -426,9 +450,10 @@ static bool needs_another_pass(const move_pass *pass, progress *at, int64_t star
     return true;
 }
 
-/* Returns 1 if another call must follow, 0 or an error code. */
-static int move_from_queue(jobq__action_run *run, progress *at)
+/* Sets *is_unfinished_out if the time budget has run out before the last pass. */
+static int move_from_queue(jobq__action_run *run, progress *at, bool *is_unfinished_out)
 {
+    bool repeats;
     int rc;
 
     do {
@@ -437,12 +462,14 @@ static int move_from_queue(jobq__action_run *run, progress *at)
 
         rc = collect_matches(&pass, at->queue);
         rc = rc < 0 ? rc : apply_pass(&pass);
-        rc = rc < 0 ? rc : needs_another_pass(&pass, at, started_ms);
-        end_pass(&pass, /* reports_refusals */ rc == 0);
-    } while (rc > 0 && !jobq__action_is_out_of_time(run));
-    if (rc == 0)
+        repeats = rc >= 0 && needs_another_pass(&pass, at, started_ms);
+        end_pass(&pass, /* reports_refusals */ rc >= 0 && !repeats);
+    } while (repeats && !jobq__action_is_out_of_time(run));
+
+    if (!repeats)
         at->empty_passes = at->waited_ms = 0;
-    return rc;
+    *is_unfinished_out = repeats;
+    return rc < 0 ? rc : 0;
 }
 
 static bool is_source(const jobq__action_run *run, const char *queue)
@@ -457,19 +484,23 @@ int jobq__move_matches(jobq__action_run *run)
     progress at = {0};
     int64_t *const numbers[] = {&at.empty_passes, &at.waited_ms};
     jobq__names queues = {0};
-    bool has_begun = false;
-    int rc = jobq__action_restore(run, numbers, 2, at.queue);
+    bool has_begun = false, is_unfinished = false;
+    int rc = jobq__action_restore(run, numbers, JOBQ_ARRAY_LENGTH(numbers), at.queue);
 
     rc = rc < 0 ? rc : jobq_queue_names(run->queue, &queues.names, &queues.count);
-    for (size_t i = 0; i < queues.count && rc == 0; i++) {
+    for (size_t i = 0; i < queues.count && rc == 0 && !is_unfinished; i++) {
         if (strcmp(queues.names[i], at.queue) < 0 || !is_source(run, queues.names[i]))
             continue;
         jobq__format(at.queue, sizeof(at.queue), "%s", queues.names[i]);
-        rc = has_begun && jobq__action_is_out_of_time(run) ? 1 : move_from_queue(run, &at);
+        if (has_begun && jobq__action_is_out_of_time(run))
+            is_unfinished = true;
+        else
+            rc = move_from_queue(run, &at, &is_unfinished);
         has_begun = true;
     }
-    if (rc > 0)
-        jobq__action_save(run, numbers, 2, at.queue);
+
+    if (is_unfinished)
+        jobq__action_save(run, numbers, JOBQ_ARRAY_LENGTH(numbers), at.queue);
     jobq_names_free(queues.names, queues.count);
     return rc < 0 ? rc : 0;
 }

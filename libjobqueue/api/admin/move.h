@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue (rule F11).
+ * Moves waiting or dead jobs to another queue, for jobq_queue_apply ("jobqueue move").
  */
 #ifndef JOBQ_API_ADMIN_MOVE_H
 #define JOBQ_API_ADMIN_MOVE_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the jobs that depend on their queue, and so cannot be moved to another (rule F11).
+ * Finds the jobs that "jobqueue move" must leave where they are, because they depend on state that
+ * belongs to their queue. An example is one job of a group whose jobs run in order.
  */
 #ifndef JOBQ_API_ADMIN_MOVE_CHECK_H
 #define JOBQ_API_ADMIN_MOVE_CHECK_H

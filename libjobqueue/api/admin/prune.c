@@ -83,8 +83,8 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
     if (name)
         return delete_orphaned_hooks(store, jobq__slice_text(name));
     rc = jobq__store_all_queues(store, &queues);
-    for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
-        rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(r->queue));
+    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
+        rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(listed->queue));
     jobq__batch_free(&queues);
     return rc;
 }
@@ -92,13 +92,13 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
 /* Runs the store's maintenance, but leaves it to consumers to requeue the jobs of dead workers. */
 static int purge_expired(jobq_queue *queue)
 {
-    jobq_maintenance m;
+    jobq_maintenance maintenance;
     int rc;
 
     do {
-        m = (jobq_maintenance){.limit = PAGE_LIMIT};
-        rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &m));
-    } while (rc == 0 && m.more && m.handled);
+        maintenance = (jobq_maintenance){.limit = PAGE_LIMIT};
+        rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &maintenance));
+    } while (rc == 0 && maintenance.more && maintenance.handled);
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 

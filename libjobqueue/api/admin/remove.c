@@ -308,6 +308,7 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
         copy_id(removal->running_id, job);
         return 0;
     }
+
     rc = load_workers(removal);
     if (rc < 0)
         return rc;
@@ -454,6 +455,7 @@ static int needs_another_pass(removal_state *removal)
     }
     if (removal->waited_ms >= MAX_WAIT_MS)
         return 0;
+
     jobq__fd_wait(/* only sleep */ -1, POLL_MS);
     removal->waited_ms += POLL_MS;
     removal->clock_ms = jobq__clock_mono_ms();
@@ -490,6 +492,7 @@ static int run_passes(removal_state *removal)
         if (jobq__action_is_out_of_time(removal->run))
             return 1;
     }
+
     skip_undeletable(removal);
     skip_named(
         removal, removal->found.held, removal->held_id,
@@ -625,6 +628,7 @@ static int continue_removal(removal_state *removal)
             skip_jobs_with_undos(removal);
         return rc;
     }
+
     removal->run->selection.includes_late_members = concerns_future_members(removal);
     if (removal->phase == PHASE_PASSES) {
         rc = run_passes(removal);

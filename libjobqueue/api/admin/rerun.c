@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs a job again as a new job, or retries it with edited arguments (jobqueue/sys/rerun.h). The
- * static functions report only the cause of an error, and the public ones add the job.
+ * Lets an operator run a job again (jobqueue/sys/rerun.h), in two ways:
+ *
+ * - A rerun pushes a copy of a done or dead job under a new id, optionally with other arguments.
+ * - An edited retry changes the arguments of a dead or delayed job, and retries that same job.
+ *
+ * Both build a "draft" of the new header (the job's options) and body (its payload). The static
+ * functions report only the cause of an error, and the public ones add the job's id.
  */
 #include <jobqueue/sys/rerun.h>
 
@@ -72,6 +77,7 @@ static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit
         rc = jobq__editor_assign(&editor, edit->assignments[i]);
     if (rc < 0)
         return rc;
+
     rc = jobq__editor_finish(&editor, &draft->body, &draft->changed_names);
     if (rc < 0)
         return rc;
@@ -141,6 +147,7 @@ int jobq_info_check_rerun(const jobq_info *job)
     return describe_error(check_rerun(job), "rerun", job);
 }
 
+/* Records in the draft's context of which job it is a rerun. */
 static int link_to(job_draft *draft, jobq_slice id)
 {
     const jobq_slice key = jobq__slice_text(JOBQ__CONTEXT_RERUN_OF);
@@ -159,7 +166,8 @@ static int link_to(job_draft *draft, jobq_slice id)
     return 0;
 }
 
-/* Without its retry_until, a job with unlimited tries would never give up. */
+/* Adjusts the deadlines that have passed. `expires` is dropped. `retry_until` starts again with its
+ * original length, because without it a job with unlimited tries would never give up. */
 static int renew_limits(jobq_queue *queue, const jobq_record *old, jobq__header *header)
 {
     int64_t now_ms = 0;
@@ -247,10 +255,12 @@ static int check_state(const jobq_record *job, unsigned flags)
         return refuse("it is done; rerun it with the new arguments instead");
     if (job->state != JOBQ_DELAYED)
         return refuse("it is neither dead nor delayed; cancel it first");
-    /* A replacement leaves the fence as it is, so the edit would overwrite it unnoticed. */
+
+    /* The store notices if the job has run since it was read, but not if a push has replaced it. */
     if (job->unique.p)
         return refuse("a push with its unique key could replace it meanwhile; cancel it first");
-    /* Its lane depends on the old arguments, and only the retry of a dead job resets that. */
+    /* The stored group also names the limits that matched the old arguments. Only the retry of a
+     * dead job resets that. */
     if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
         return refuse("a limit or pause has selected it as it is; cancel it first");
     return flags & JOBQ_RETRY_FRESH ? refuse("fresh needs a dead job; cancel it first") : 0;
@@ -298,8 +308,11 @@ int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_
 
     rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
     rc = rc < 0 ? rc : check_state(job->record, flags);
-    if (rc == 0 && draft.changed_names.n > 0 && (rc = check_steps(queue, job->record, flags)) == 0)
-        rc = encode_edit(&draft, &history, &encoded);
+    if (rc == 0 && draft.changed_names.n > 0) {
+        rc = check_steps(queue, job->record, flags);
+        if (rc == 0)
+            rc = encode_edit(&draft, &history, &encoded);
+    }
     rc = rc < 0 ? describe_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
     jobq__buf_free(&history);
     free_draft(&draft);

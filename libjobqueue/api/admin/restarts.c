@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the restart requests for selected workers (restarts.h).
+ * Restarts only the workers of one queue or with one name.
+ *
+ * The store has a "control version", a counter of pause, resume, restart and cancel requests that
+ * workers watch. A request is stored as the key "QUEUE,NAME", in which an empty part matches any
+ * worker. Its value is the control version at that time. A worker restarts if a key that matches it
+ * has a later version than the one with which it started.
  */
 #include "api/admin/restarts.h"
 
@@ -107,10 +112,17 @@ int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_
 
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     keys = jobq__txn_alloc(&txn, key_count * sizeof(*keys));
-    for (size_t i = 0; keys && i < key_count; i++) {
-        keys[i] = make_key(&txn, i / 2 < count ? queues[i / 2] : any, i % 2 ? any : name);
-        jobq__txn_prefetch(&txn, keys[i]);
+    if (keys) {
+        size_t n = 0;
+
+        for (size_t i = 0; i < count; i++) {
+            keys[n++] = make_key(&txn, queues[i], name);
+            keys[n++] = make_key(&txn, queues[i], any);
+        }
+        keys[n] = make_key(&txn, any, name);
     }
+    for (size_t i = 0; keys && i < key_count; i++)
+        jobq__txn_prefetch(&txn, keys[i]);
     for (size_t i = 0; keys && i < key_count; i++) {
         const int64_t version = read_version(&txn, keys[i]);
 

@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries dead jobs and ends the delay of delayed ones. The jobs are collected, checked
- * (retry_check.h) and then passed to the store in the order of their pushes, because a worker may
- * start the first job of an ordered group before the next one has been retried. Each job is changed
- * atomically, so an interrupted call can safely be repeated.
+ * Implements "jobqueue retry": retries dead jobs and ends the delay of delayed ones. Whether the
+ * jobs are given by id or by filter, the steps are:
+ *
+ * 1. Collect them as "candidates", and refuse those that would not run anyway (retry_check.h).
+ * 2. Sort them by the order of their pushes, because a worker may start the first job of an ordered
+ *    group before the next one has been retried.
+ * 3. Pass them to the store in batches. Each job is changed atomically, so an interrupted call can
+ *    safely be repeated.
+ *
+ * The id of a flow (a chain, batch or graph) stands for its dead jobs. A retry by filter may have a
+ * time budget, after which it returns a cursor for the next call (action_run.h).
  */
 #include "api/admin/retry.h"
 
@@ -26,11 +33,13 @@ enum { MAX_UNGROUPED = 50000 };
 typedef struct {
     int64_t enqueued_at_ms, sequence;
     const char *id;
-    const char *keyed_ancestor; /* see jobq__retry_checker; NULL = none */
-    int *result_out;            /* may be NULL */
-    int result;                 /* of the check, and then of the store */
+    /* For a child job, an ancestor that must be retried too, but whose unique key may be taken.
+     * NULL = none. */
+    const char *keyed_ancestor;
+    int *result_out; /* may be NULL */
+    int result;      /* of the check, and then of the store */
     uint8_t state;
-    bool keeps_undos; /* see jobq__retry_checker */
+    bool keeps_undos; /* a fresh retry must keep the records of its steps' compensations */
 } candidate;
 
 typedef struct {
@@ -147,7 +156,8 @@ static bool is_refusal(int result)
     return result < 0 && result != JOBQ_ENOTFOUND;
 }
 
-/* An ancestor was pushed earlier, so the store has already retried or refused it. */
+/* Refuses a child job whose ancestor is still dead. The ancestor was pushed earlier, so the store
+ * has already retried or refused it. */
 static int check_keyed_ancestor(retry_state *retrier, candidate *job)
 {
     char message[JOBQ_SKIP_REASON_SIZE];
@@ -172,8 +182,9 @@ static bool shares_batch(const candidate *first, const candidate *job)
                             !job->keeps_undos && !first->keeps_undos);
 }
 
-/* The store's fresh retry would delete all attachments. The dry run ensures that no step is
- * discarded for a job that the store refuses. */
+/* Makes the store call. With `keeps_undos` there is one job, whose steps are discarded here,
+ * because the store's own fresh retry would also delete their undos. A dry run first ensures that
+ * the store will accept the job. */
 static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps_undos)
 {
     jobq_update_params dry_run = update;
@@ -210,17 +221,25 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
     size_t n = 0;
     int rc;
 
-    if (jobs->keyed_ancestor && (rc = check_keyed_ancestor(retrier, jobs)) < 0)
-        return rc;
+    if (jobs->keyed_ancestor) {
+        rc = check_keyed_ancestor(retrier, jobs);
+        if (rc < 0)
+            return rc;
+    }
+
     for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
         if (jobs[n].result == 0)
             ids[update.count++] = jobq__slice_text(jobs[n].id);
     rc = update_jobs(retrier->run->queue->store, update, jobs->keeps_undos);
     if (rc < 0)
         return jobq__count_if_failed(retrier->run->queue, rc);
+
     for (candidate *job = jobs; job < jobs + n; job++) {
-        if (job->result == 0 && is_refusal(job->result = *update.results++))
-            explain_store_refusal(retrier, job);
+        if (job->result == 0) { /* it has passed the check, and was sent to the store */
+            job->result = *update.results++;
+            if (is_refusal(job->result))
+                explain_store_refusal(retrier, job);
+        }
         affected += job->result == 0;
         retrier->run->action->skipped += is_refusal(job->result);
         if (job->result_out)
@@ -234,13 +253,15 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
 static int retry_candidates(retry_state *retrier, candidate_list *list)
 {
     candidate *jobs = sort_candidates(list);
-    int rc = 0;
+    int handled = 0;
 
-    for (size_t done = 0; done < list->count; done += (size_t)rc)
-        if ((rc = retry_batch(retrier, jobs + done, list->count - done)) < 0)
+    for (size_t done = 0; done < list->count; done += (size_t)handled) {
+        handled = retry_batch(retrier, jobs + done, list->count - done);
+        if (handled < 0)
             break;
+    }
     clear_candidates(list);
-    return rc < 0 ? rc : 0;
+    return handled < 0 ? handled : 0;
 }
 
 /* ---- by id ----------------------------------------------------------------------------------- */
@@ -248,24 +269,24 @@ static int retry_candidates(retry_state *retrier, candidate_list *list)
 typedef struct {
     const char *id;
     int *result;
-} target;
+} retry_target;
 
 typedef struct {
     retry_state retrier;
     unsigned states;
-    target *targets; /* sorted by id, and then by their position in the caller's list */
+    retry_target *targets; /* sorted by id, and then by their position in the caller's list */
     size_t count;
     int flow_refusal; /* JOBQ_EINVAL if a job of the current flow was skipped, or 0 */
 } id_retry;
 
 static int compare_ids(const void *a, const void *b)
 {
-    return strcmp(((const target *)a)->id, ((const target *)b)->id);
+    return strcmp(((const retry_target *)a)->id, ((const retry_target *)b)->id);
 }
 
 static int compare_targets(const void *left, const void *right)
 {
-    const target *a = left, *b = right;
+    const retry_target *a = left, *b = right;
     const int order = compare_ids(a, b);
 
     return order ? order : (a->result > b->result) - (a->result < b->result);
@@ -274,7 +295,7 @@ static int compare_targets(const void *left, const void *right)
 static bool is_listed(const void *context, const jobq_info *job)
 {
     const id_retry *call = context;
-    const target key = {.id = job->record->id.p};
+    const retry_target key = {.id = job->record->id.p};
 
     return bsearch(&key, call->targets, call->count, sizeof(key), compare_ids) != NULL;
 }
@@ -290,9 +311,11 @@ static int add_by_id(id_retry *call, candidate_list *list, jobq_slice id, unsign
                  : jobq__store_find(queue->store, jobq__slice(NULL, 0), id, &batch);
 
     *result_out = JOBQ_ENOTFOUND;
-    if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state) &&
-        (rc = jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), &found)) == 0)
-        rc = add_candidate(&call->retrier, list, jobq_list_get(found, 0), result_out);
+    if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state)) {
+        rc = jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), &found);
+        if (rc == 0)
+            rc = add_candidate(&call->retrier, list, jobq_list_get(found, 0), result_out);
+    }
     jobq_list_free(found);
     jobq__batch_free(&batch);
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
@@ -315,7 +338,7 @@ static int retry_members(void *context, jobq_update_params *page)
     return rc;
 }
 
-static int retry_flow(id_retry *call, const target *flow)
+static int retry_flow(id_retry *call, const retry_target *flow)
 {
     const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
                                        .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
@@ -336,14 +359,15 @@ static int retry_targets(id_retry *call)
 
     if (call->states & JOBQ__ONLY_DELAYED)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
-    qsort(call->targets, call->count, sizeof(target), compare_targets);
-    for (const target *t = call->targets; t < call->targets + call->count && rc == 0; t++) {
-        if (t > call->targets && compare_ids(t, t - 1) == 0)
-            *t->result = 0;
-        else if (jobq_id_is_flow(t->id, strlen(t->id)))
-            rc = retry_flow(call, t);
+    qsort(call->targets, call->count, sizeof(retry_target), compare_targets);
+    for (const retry_target *target = call->targets;
+         target < call->targets + call->count && rc == 0; target++) {
+        if (target > call->targets && compare_ids(target, target - 1) == 0)
+            *target->result = 0;
+        else if (jobq_id_is_flow(target->id, strlen(target->id)))
+            rc = retry_flow(call, target);
         else
-            rc = add_by_id(call, &list, jobq__slice_text(t->id), call->states, t->result);
+            rc = add_by_id(call, &list, jobq__slice_text(target->id), call->states, target->result);
     }
     rc = rc < 0 ? rc : retry_candidates(&call->retrier, &list);
     clear_candidates(&list);
@@ -359,15 +383,17 @@ static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, un
     id_retry call = {
         .retrier = {.run = &run, .checker = {queue, flags, is_listed, .context = &call}},
         .states = states,
-        .targets = jobq__arena_alloc(&arena, (n + 1) * sizeof(target)),
+        .targets = jobq__arena_alloc(&arena, (n + 1) * sizeof(retry_target)),
         .count = n};
     int *results =
         action->results ? action->results : jobq__arena_alloc(&arena, (n + 1) * sizeof(int));
     int rc = call.targets && results ? 0 : jobq__error_nomem();
 
     for (size_t i = 0; i < n && rc == 0; i++)
-        call.targets[i] = (target){action->ids[i] ? action->ids[i] : "", &results[i]};
-    if (rc == 0 && (rc = retry_targets(&call)) == 0)
+        call.targets[i] = (retry_target){action->ids[i] ? action->ids[i] : "", &results[i]};
+    if (rc == 0)
+        rc = retry_targets(&call);
+    if (rc == 0)
         jobq__error_clear();
     jobq__arena_free(&arena);
     return rc;
@@ -460,14 +486,20 @@ typedef struct {
 static bool matches_filter(const void *context, const jobq_info *job)
 {
     const jobq__action_run *run = context;
-    const jobq__selection *s = &run->selection;
+    const jobq__selection *selection = &run->selection;
     const uint8_t reason = job->record->reason;
 
-    return s->states == JOBQ__ONLY_DEAD &&
-           (!s->filter.queue || strcmp(s->filter.queue, job->record->queue.p) == 0) &&
-           (s->reason == JOBQ_REASON_ANY_FAILURE ? reason != JOBQ_REASON_CANCELLED
-                                                 : !s->reason || s->reason == reason) &&
-           jobq__selection_matches(s, job, run->queue->store) > 0;
+    if (selection->states != JOBQ__ONLY_DEAD)
+        return false;
+    if (selection->filter.queue && strcmp(selection->filter.queue, job->record->queue.p) != 0)
+        return false;
+    if (selection->reason == JOBQ_REASON_ANY_FAILURE) {
+        if (reason == JOBQ_REASON_CANCELLED)
+            return false;
+    } else if (selection->reason && selection->reason != reason) {
+        return false;
+    }
+    return jobq__selection_matches(selection, job, run->queue->store) > 0;
 }
 
 static int add_match(void *context, const jobq_info *job)
@@ -481,13 +513,13 @@ static int add_match(void *context, const jobq_info *job)
     if (rc < 0)
         return rc;
     /* The grouped jobs come last, and so must one that has to follow its ancestor. If a budget
-     * divides the scan, that job is left to its parent, which retries it (rule S12). */
+     * divides the scan, that job is left to its parent, which retries it. */
     if (item.keyed_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
         return append_candidate(&call->grouped, item);
     rc = append_candidate(&call->ungrouped, item);
-    return rc == 0 && call->ungrouped.count == limit
-               ? retry_candidates(&call->retrier, &call->ungrouped)
-               : rc;
+    if (rc == 0 && call->ungrouped.count == limit)
+        rc = retry_candidates(&call->retrier, &call->ungrouped);
+    return rc;
 }
 
 static int add_remaining_grouped(void *context, const jobq_info *job)
@@ -500,8 +532,9 @@ static int add_remaining_grouped(void *context, const jobq_info *job)
     return add_candidate(&call->retrier, &call->grouped, job, NULL);
 }
 
-/* Despite a budget, this works for as long as the call has taken to find the jobs, so that reading
- * them again takes at most half of the time. Returns 1 if jobs remain, 0 or an error code. */
+/* Retries the grouped jobs in push order. If the time budget ends this early, the next call must
+ * read them all again. To keep that below half of the total time, this continues for at least as
+ * long as reading them took. Returns 1 if jobs remain, 0 or an error code. */
 static int retry_grouped(filter_retry *call)
 {
     const jobq__action_run *run = call->retrier.run;
@@ -536,14 +569,16 @@ static int continue_retry(filter_retry *call)
                                add_remaining_grouped, call);
         return rc < 0 ? rc : retry_grouped(call);
     }
+
     rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor, add_match,
                            call);
     if (rc < 0)
         return rc;
+
     rc = retry_candidates(&call->retrier, &call->ungrouped);
     if (rc < 0)
         return rc;
-    if (!run->action->after && !*call->cursor)
+    if (!run->action->after && !*call->cursor) /* this call has read the whole selection */
         return retry_grouped(call);
     if (call->grouped.count > 0)
         call->phase = PHASE_SCANNING_PAST_GROUPS;

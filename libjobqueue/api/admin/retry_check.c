@@ -2,6 +2,10 @@
  *
  * Predicts what a worker checks before it starts a job (core/job/retry.c and
  * orchestration/flows/start_check.c), so that a retry does not count a job that would not run.
+ *
+ * A job is refused if its deadline has passed, if its flow (a chain, batch or graph) was cancelled,
+ * if it is a child job whose parent no longer waits for it, or if it would only replay the stored
+ * failure of a step (retry_steps.h). A "call" is the step in which a parent waits for child jobs.
  */
 #include "api/admin/retry_check.h"
 
@@ -25,12 +29,17 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
 
     if (!header->has_expires && !header->has_retry_until)
         return 0;
-    if (!checker->now_ms && (rc = jobq__store_now(checker->queue->store, &checker->now_ms)) < 0)
-        return rc;
+    if (!checker->now_ms) {
+        rc = jobq__store_now(checker->queue->store, &checker->now_ms);
+        if (rc < 0)
+            return rc;
+    }
+
     jobq__policy_apply_header(&policy, header, is_dead ? checker->now_ms : job->deadline_base_ms);
     jobq__retry_may_start(&policy, &counters, checker->now_ms, &reason);
     if (reason != JOBQ__REASON_EXPIRED && reason != JOBQ__REASON_DEADLINE_PASSED)
         return 0;
+
     return jobq__error_set(JOBQ_EINVAL,
                            "cannot retry job \"%s\": the time in its option %s has passed; push a "
                            "new job instead",
@@ -38,7 +47,8 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
                            reason == JOBQ__REASON_EXPIRED ? "expires" : "retry_until");
 }
 
-/* Returns 1 if the parent will reopen the call, 0 if not, or an error code. */
+/* Returns 1 if the parent will wait for its child jobs again, because it has just been retried or
+ * is retried by the same command. Returns 0 if not, or an error code. */
 static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *parent,
                             const jobq__flow_summary *call)
 {
@@ -48,7 +58,7 @@ static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *paren
     if (record->state == JOBQ_DONE || record->cancel)
         return 0;
     if (record->state != JOBQ_DEAD) { /* it may have been retried a moment ago */
-        if (record->deadline_base_ms == record->enqueued_at_ms)
+        if (record->deadline_base_ms == record->enqueued_at_ms) /* a retry would have reset it */
             return 0;
     } else if (checker->flags & JOBQ_RETRY_FRESH ||
                !checker->is_selected(checker->context, parent)) {
@@ -65,22 +75,27 @@ static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *paren
     return jobq__steps_continue_call(checker->queue->store, record, call->id, call->generation);
 }
 
-/* A child job runs only for a parent that waits for it (rule S12). */
+/* A child job runs only if its parent waits for it, or is about to do so again. */
 static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jobq_slice home,
                         const jobq__flow_summary *call)
 {
     jobq_info *parent = NULL;
-    int rc = call->is_reported || jobq__flow_is_stopped(call)
-                 ? 0
-                 : jobq__parent_is_waiting(checker->queue->store, home, call);
+    int waits = 0; /* 1, 0 or an error code */
 
-    if (rc == 0)
-        rc = jobq__info_find(checker->queue, home, call->parent.p, call->parent.n, &parent);
-    if (rc == 0)
-        rc = will_reopen_call(checker, parent, call);
-    jobq_info_free(parent);
-    if (rc != 0 && rc != JOBQ_ENOTFOUND)
-        return rc < 0 ? rc : 0;
+    if (!call->is_reported && !jobq__flow_is_stopped(call))
+        waits = jobq__parent_is_waiting(checker->queue->store, home, call);
+    if (waits == 0) {
+        const int rc =
+            jobq__info_find(checker->queue, home, call->parent.p, call->parent.n, &parent);
+
+        waits = rc < 0 ? rc : will_reopen_call(checker, parent, call);
+        jobq_info_free(parent);
+    }
+
+    if (waits > 0)
+        return 0;
+    if (waits < 0 && waits != JOBQ_ENOTFOUND)
+        return waits;
     return jobq__error_set(JOBQ_EINVAL,
                            "cannot retry job \"%s\": its parent \"%.*s\" no longer waits for it; "
                            "retry the parent if that is dead, or else delete this job",
@@ -145,7 +160,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     int rc = jobq__undos_read(store, job->record, &batch, &undos);
 
     checker->keyed_ancestor[0] = '\0';
-    /* Neither deadlines nor flows keep a job from continuing its undos. */
+    /* A job that is compensating ("undoing") its steps continues despite deadlines and flows. */
     if (rc == 0 && !(undos.is_requested && undos.pending > 0)) {
         rc = check_start(checker, job);
         if (rc == 0 && !is_fresh && !(checker->flags & JOBQ_RETRY_FORCE))

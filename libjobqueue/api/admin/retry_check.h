@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a dead or delayed job would run if it were retried (rule F4).
+ * Decides whether a dead or delayed job would run if it were retried, so that "jobqueue retry" can
+ * skip it with a reason instead of reporting a success. One checker serves all jobs of a command.
  */
 #ifndef JOBQ_API_ADMIN_RETRY_CHECK_H
 #define JOBQ_API_ADMIN_RETRY_CHECK_H

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries of dead jobs with steps (rule S16): refuses one that would have no effect, and continues
- * a job from a step that the operator names.
+ * The part of "jobqueue retry" that concerns jobs with steps. A step is a named part of a handler
+ * whose outcome is stored, so that a later run replays the outcome instead of repeating the work.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it.
+ * A plain retry runs a failed step again, unless the handler has caught that failure and gone on to
+ * other steps. The failure would then only be replayed, so this file refuses the retry. The
+ * operator can instead discard the steps from a given one on (--step), or all of them (--fresh).
+ *
+ * A step may have an "undo", a function that compensates it. A "call" is a step that waits for
+ * child jobs, and receives their outcomes as a "report".
  */
 #include "api/admin/retry_steps.h"
 
@@ -33,7 +37,8 @@ static int refuse(const jobq_record *job, const char *how, const char *cause)
 
 /* ---- refusing a retry ------------------------------------------------------------------------ */
 
-/* A step's failure reaches the handler in a later run. */
+/* A step's failure reaches the handler only in a later run, so a job that has died of one has been
+ * suspended or retried before. */
 static bool may_have_failed_step(const jobq_record *job)
 {
     return job->has_attachments && job->state == JOBQ_DEAD &&
@@ -60,7 +65,7 @@ static const char *find_handled_failure(const jobq__undos *stored, const jobq__j
     for (size_t i = 0; i < stored->item_count; i++) {
         if (!read_step(stored->items[i], &step) || !jobq__step_has_failed(&step.record))
             continue;
-        if (step.record.failed_in_fence)
+        if (step.record.failed_in_fence) /* not handled, so a retry runs this step again */
             return NULL;
         if (is_error_of(error, &step.record))
             name = step.name;
@@ -72,12 +77,13 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
     jobq__arena arena = {0};
     jobq__job_error error;
-    const char *name;
+    const char *name = NULL;
     int rc = 0;
 
     if (may_have_failed_step(job) && undos->done == 0 &&
-        jobq__job_error_read(job->error, &arena, &error) &&
-        (name = find_handled_failure(undos, &error)))
+        jobq__job_error_read(job->error, &arena, &error))
+        name = find_handled_failure(undos, &error);
+    if (name)
         rc = jobq__error_set(
             JOBQ_EINVAL,
             "cannot retry job \"%.*s\": other steps ran after step \"%s\" failed and may have "
@@ -123,23 +129,28 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
     jobq_batch batch = {0};
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
     jobq__stored_step step;
-    int rc = jobq__store_attachments(store, &stored);
+    const int rc = jobq__store_attachments(store, &stored);
     const jobq__undos undos = jobq__undos_of(stored.items, rc < 0 ? 0 : stored.item_count);
+    bool continues = false;
 
-    for (size_t i = 0; rc == 0 && i < stored.item_count; i++)
-        if (read_step(stored.items[i], &step) && step.record.flow_id &&
-            jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)) &&
-            !is_ended_by_undos(&undos, &step))
-            rc = jobq__step_has_failed(&step.record)
-                     ? step.record.failed_in_fence != 0
-                     : step.record.state != JOBQ_STEP_DONE &&
-                           !has_complete_report(&stored, flow, generation);
+    for (size_t i = 0; rc == 0 && !continues && i < stored.item_count; i++) {
+        const bool is_this_call = read_step(stored.items[i], &step) && step.record.flow_id &&
+                                  jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id));
+
+        if (!is_this_call || is_ended_by_undos(&undos, &step))
+            continue;
+        if (jobq__step_has_failed(&step.record))
+            continues = step.record.failed_in_fence != 0; /* the failure was not handled */
+        else if (step.record.state != JOBQ_STEP_DONE)
+            continues = !has_complete_report(&stored, flow, generation);
+    }
     jobq__batch_free(&batch);
-    return rc;
+    return rc < 0 ? rc : continues;
 }
 
 /* ---- discarding steps ------------------------------------------------------------------------ */
 
+/* Finds the step that the operator has named, as "charge" or, if the name repeats, "charge #2". */
 static int find_step(const jobq_attachments *stored, const char *title, jobq__stored_step *out)
 {
     char numbered[JOBQ__STEP_NAME_MAX + 24];
@@ -156,17 +167,20 @@ static int find_step(const jobq_attachments *stored, const char *title, jobq__st
             matches++;
         }
     }
+
     if (matches > 1)
         return jobq__error_invalid(
             "step",
             "cannot retry from step \"%s\": the job has %zu steps of that name; "
             "add its number, as in \"%s #%zu\"",
             title, matches, title, matches);
-    return matches ? 0
-                   : jobq__error_invalid("step",
-                                         "cannot retry from step \"%.200s\": the job has no such "
-                                         "step; `jobqueue show ID` lists them",
-                                         title);
+    if (matches == 1)
+        return 0;
+
+    return jobq__error_invalid("step",
+                               "cannot retry from step \"%.200s\": the job has no such "
+                               "step; `jobqueue show ID` lists them",
+                               title);
 }
 
 static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
@@ -199,8 +213,12 @@ static int discard(jobq__store *store, const jobq_attachments *stored, const cha
         return refuse(job, how, "its undos have not finished; a plain retry continues them");
     if (title && undos.done > 0)
         return refuse(job, how, "it was undone, so it can only begin again; use a plain retry");
-    if (title && (rc = find_step(stored, title, &from)) < 0)
-        return rc;
+    if (title) {
+        rc = find_step(stored, title, &from);
+        if (rc < 0)
+            return rc;
+    }
+
     rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &stored->out->arena,
                                  &writes);
     if (rc == JOBQ_EINVAL) {
@@ -234,8 +252,8 @@ int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, si
         return jobq_queue_retry_dead_ids(queue, ids, n, flags, results);
     if (n != 1 || flags & JOBQ_RETRY_FRESH)
         return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
-    if ((rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE,
-                                        results)) <= 0)
+    rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE, results);
+    if (rc <= 0)
         return rc;
     rc = jobq__steps_discard(queue->store, *ids, step, flags & JOBQ_RETRY_DRY_RUN);
     return rc < 0 ? rc

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a dead job with steps can be retried (rule S16).
+ * Checks and prepares the retry of a dead job with steps. A step is a named part of a handler whose
+ * outcome is stored and replayed in later runs. It may have an "undo", a function that compensates
+ * it. A "call" is a step that waits for child jobs.
  */
 #ifndef JOBQ_API_ADMIN_RETRY_STEPS_H
 #define JOBQ_API_ADMIN_RETRY_STEPS_H

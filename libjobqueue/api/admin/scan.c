@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Resumable scans over jobs (see jobqueue/filter.h). A scan has a stage for each state, in which it
- * reads the queues in the order of their names. Its cursor is "STAGE,QUEUE,STORE'S CURSOR", which
- * is unambiguous because a queue's name contains no comma.
+ * Iterates over the jobs that match a filter (jobqueue/filter.h), for listings and for "actions"
+ * (retrying, cancelling, deleting or moving by filter).
+ *
+ * A store lists jobs by state and queue, so a scan is three nested loops: over "stages" (one per
+ * state), over the queues in the order of their names, and over pages. It can stop anywhere, for
+ * example when its time budget is used up, and continue in a later call. Its cursor is
+ * "STAGE,QUEUE,STORE'S CURSOR", which is unambiguous because a queue's name contains no comma.
+ *
+ * A done job normally leaves only a "summary" in the history (history.h). With the option keep_done
+ * or track, the job itself is also "retained". A scan returns such a job only once.
  */
 #include "api/admin/scan.h"
 
@@ -80,7 +87,8 @@ static bool is_selected_stage(const jobq_scan *scan)
 static void start_stage(jobq_scan *scan, size_t stage)
 {
     scan->queue[0] = '\0';
-    for (scan->stage = stage; scan->stage < STAGES && !is_selected_stage(scan);)
+    scan->stage = stage;
+    while (scan->stage < STAGES && !is_selected_stage(scan))
         scan->stage++;
 }
 
@@ -92,18 +100,27 @@ static void write_cursor(const jobq_scan *scan, char out[JOBQ_SCAN_CURSOR_SIZE])
 
 static int parse_cursor(jobq_scan *scan, const char *text)
 {
-    const char *comma = text[0] && text[1] == ',' ? strchr(text + 2, ',') : NULL;
+    const char *queue, *store_cursor;
+    size_t queue_length;
 
     scan->stage = (size_t)(text[0] - '0');
-    if (!comma || scan->stage >= STAGES || !is_selected_stage(scan) ||
-        (size_t)(comma - text - 2) >= sizeof(scan->queue) ||
-        strlen(comma + 1) >= sizeof(scan->store_cursor))
+    if (scan->stage >= STAGES || text[1] != ',' || !is_selected_stage(scan))
         return jobq__error_invalid_cursor();
-    memcpy(scan->queue, text + 2, (size_t)(comma - text - 2));
-    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s", comma + 1);
+
+    queue = text + strlen("0,");
+    queue_length = strcspn(queue, ",");
+    if (queue[queue_length] != ',' || queue_length >= sizeof(scan->queue))
+        return jobq__error_invalid_cursor();
+    memcpy(scan->queue, queue, queue_length);
+
+    store_cursor = queue + queue_length + 1;
+    if (strlen(store_cursor) >= sizeof(scan->store_cursor))
+        return jobq__error_invalid_cursor();
+    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s", store_cursor);
     return 0;
 }
 
+/* Whether this stage reads queue by queue. Dead jobs and summaries are listed across all queues. */
 static bool iterates_queues(const jobq_scan *scan)
 {
     return !scan->selection.filter.queue && current_state(scan) != JOBQ_DEAD &&
@@ -203,31 +220,31 @@ static size_t next_page_size(const jobq_scan *scan)
 }
 
 /* Whether the filter tests a part of a job that jobq_list_params.keys_only leaves out. */
-static bool tests_details(const jobq_filter *f)
+static bool tests_details(const jobq_filter *filter)
 {
-    return f->tag || f->arg || f->key || f->search || f->worker || f->larger_than ||
-           jobq__filter_selects_retries(f);
+    return filter->tag || filter->arg || filter->key || filter->search || filter->worker ||
+           filter->larger_than || jobq__filter_selects_retries(filter);
 }
 
 static int load_page(jobq_scan *scan)
 {
-    const jobq_filter *f = &scan->selection.filter;
+    const jobq_filter *filter = &scan->selection.filter;
     const jobq_state state = current_state(scan);
-    const bool keys_only = scan->selection.needs_only_ids && !tests_details(f);
+    const bool keys_only = scan->selection.needs_only_ids && !tests_details(filter);
     const jobq_list_params listing = {
-        .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : f->queue),
-        .group = jobq__slice_text(state == JOBQ_BLOCKED ? f->group : NULL),
+        .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : filter->queue),
+        .group = jobq__slice_text(state == JOBQ_BLOCKED ? filter->group : NULL),
         .state = (uint8_t)state,
         .reason = scan->selection.reason,
         .retrying = lists_retries(scan),
-        .older_than_ms = f->older_than_ms,
+        .older_than_ms = filter->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
         .keys_only = keys_only,
-        .omits_large =
-            !keys_only && scan->options.omits_payloads && (!f->search || f->hide_payloads)};
-    const int rc = (scan->is_for_action ? jobq__list_read : jobq__list_load)(scan->handle, &listing,
-                                                                             &scan->page);
+        .omits_large = !keys_only && scan->options.omits_payloads &&
+                       (!filter->search || filter->hide_payloads)};
+    const int rc = scan->is_for_action ? jobq__list_read(scan->handle, &listing, &scan->page)
+                                       : jobq__list_load(scan->handle, &listing, &scan->page);
 
     if (jobq_list_next(scan->page))
         scan->page_size = next_page_size(scan);
@@ -252,7 +269,7 @@ void jobq__scan_check_budget(jobq_scan *scan)
 }
 
 /* Takes one step towards the next page that has jobs. */
-static void turn_page(jobq_scan *scan)
+static void advance_page(jobq_scan *scan)
 {
     const bool is_at_end =
         scan->page ? !jobq_list_next(scan->page) : iterates_queues(scan) && !scan->queue[0];
@@ -313,6 +330,7 @@ static void visit(jobq_scan *scan, const jobq_info *job)
         scan->error = matches;
         return;
     }
+
     jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
                  (const char *)job->record->cursor.p);
     scan->index++;
@@ -320,10 +338,10 @@ static void visit(jobq_scan *scan, const jobq_info *job)
 }
 
 /* Dead jobs come newest first, so none after this one can match either. */
-static bool is_too_long_dead(const jobq__selection *s, const jobq_record *job)
+static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
-    return job->state == JOBQ_DEAD && !s->selects && s->filter.newer_than_ms &&
-           job->died_at_ms <= s->until_ms - s->filter.newer_than_ms;
+    return job->state == JOBQ_DEAD && !selection->selects && selection->filter.newer_than_ms &&
+           job->died_at_ms <= selection->until_ms - selection->filter.newer_than_ms;
 }
 
 const jobq_info *jobq_scan_next(jobq_scan *scan)
@@ -336,8 +354,8 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
         if (scan->stage == STAGES || scan->error || scan->is_stopped)
             return NULL;
         if (!job)
-            turn_page(scan);
-        else if (is_too_long_dead(&scan->selection, job->record))
+            advance_page(scan);
+        else if (died_before_range(&scan->selection, job->record))
             jobq_scan_skip_queue(scan);
         else
             visit(scan, job);

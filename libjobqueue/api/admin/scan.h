@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parts of a scan (jobqueue/filter.h) that only actions use.
+ * The internal interface of scans, which iterate over the jobs that match a filter
+ * (jobqueue/filter.h). It serves "actions": retrying, cancelling, deleting or moving by filter.
  */
 #ifndef JOBQ_API_ADMIN_SCAN_H
 #define JOBQ_API_ADMIN_SCAN_H

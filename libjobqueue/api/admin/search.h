@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Searches a job for the text of a filter (rule F8).
+ * Implements the filter `search`, which looks for whole words anywhere in a job.
  */
 #ifndef JOBQ_API_ADMIN_SEARCH_H
 #define JOBQ_API_ADMIN_SEARCH_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Resolves short ids (see jobqueue/sys/short_id.h). No store has an index of suffixes, so this
- * reads the ids of all jobs and flows.
+ * Finds the job or flow that a user has named by the end of its id, as listings print it
+ * (jobqueue/sys/short_id.h). No store has an index of suffixes, so this reads the ids of all jobs
+ * and flows.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/short_id.h>
@@ -28,62 +29,64 @@ typedef struct {
 } resolution;
 
 /* A job is seen twice if it changes its state, or is retained and has a summary. */
-static void add_candidate(resolution *r, const char *id)
+static void add_candidate(resolution *lookup, const char *id)
 {
-    for (size_t i = 0; i < r->count; i++)
-        if (strcmp(r->ids[i], id) == 0)
+    for (size_t i = 0; i < lookup->count; i++)
+        if (strcmp(lookup->ids[i], id) == 0)
             return;
-    if (r->count < MAX_CANDIDATES)
-        jobq__format(r->ids[r->count++], JOBQ_ID_SIZE, "%s", id);
+    if (lookup->count < MAX_CANDIDATES)
+        jobq__format(lookup->ids[lookup->count++], JOBQ_ID_SIZE, "%s", id);
 }
 
-static int check_deadline(const resolution *r)
+static int check_deadline(const resolution *lookup)
 {
-    if (!r->deadline_ms || jobq__clock_mono_ms() < r->deadline_ms)
+    if (!lookup->deadline_ms || jobq__clock_mono_ms() < lookup->deadline_ms)
         return 0;
     return jobq__error_set(JOBQ_EINCOMPLETE,
                            "there are too many jobs to look up the short id \"%s\"; "
                            "use the whole id, or search the list of jobs",
-                           r->text);
+                           lookup->text);
 }
 
 static int select_job(void *context, const jobq_info *job)
 {
-    const resolution *r = context;
+    const resolution *lookup = context;
 
-    return jobq__id_is_short_for(r->text, job->record->id.p) ? 1 : check_deadline(r);
+    return jobq__id_is_short_for(lookup->text, job->record->id.p) ? 1 : check_deadline(lookup);
 }
 
-static int add_jobs(resolution *r)
+static int add_jobs(resolution *lookup)
 {
     const jobq__selection selection = {
-        .states = JOBQ_ANY_STATE, .needs_only_ids = true, .selects = select_job, .context = r};
+        .states = JOBQ_ANY_STATE, .needs_only_ids = true, .selects = select_job, .context = lookup};
     const jobq_info *job;
     jobq_scan *scan;
-    const int rc = jobq__scan_open(r->queue, &selection, &(jobq_scan_options){0},
+    const int rc = jobq__scan_open(lookup->queue, &selection, &(jobq_scan_options){0},
                                    /* is_for_action */ true, &scan);
 
     if (rc < 0)
         return rc;
-    while (r->count < MAX_CANDIDATES && (job = jobq_scan_next(scan)) != NULL)
-        add_candidate(r, job->record->id.p);
+    while (lookup->count < MAX_CANDIDATES && (job = jobq_scan_next(scan)) != NULL)
+        add_candidate(lookup, job->record->id.p);
     return jobq_scan_finish(scan, NULL);
 }
 
-static int add_flows(resolution *r)
+static int add_flows(resolution *lookup)
 {
     jobq_flow_status *page = jobq__zalloc(FLOWS_PER_PAGE * sizeof(*page));
     char after[JOBQ_FLOW_ID_SIZE] = "";
     int count = page ? FLOWS_PER_PAGE : jobq__error_nomem();
 
-    while (count == FLOWS_PER_PAGE && r->count < MAX_CANDIDATES &&
-           (count = check_deadline(r)) == 0) {
-        count = jobq_queue_flows(r->queue, /* name */ NULL, *after ? after : NULL, FLOWS_PER_PAGE,
-                                 page);
+    while (count == FLOWS_PER_PAGE && lookup->count < MAX_CANDIDATES) {
+        count = check_deadline(lookup);
+        if (count < 0)
+            break;
+        count = jobq_queue_flows(lookup->queue, /* name */ NULL, *after ? after : NULL,
+                                 FLOWS_PER_PAGE, page);
         for (int i = 0; i < count; i++) {
             memcpy(after, page[i].id, sizeof(after));
-            if (jobq__id_is_short_for(r->text, after + strlen(JOBQ__FLOW_ID_PREFIX)))
-                add_candidate(r, after);
+            if (jobq__id_is_short_for(lookup->text, after + strlen(JOBQ__FLOW_ID_PREFIX)))
+                add_candidate(lookup, after);
         }
     }
     jobq__free(page);
@@ -92,27 +95,28 @@ static int add_flows(resolution *r)
 
 static const char *candidate_at(void *context, size_t i)
 {
-    const resolution *r = context;
+    const resolution *lookup = context;
 
-    return i < r->count ? r->ids[i] : NULL;
+    return i < lookup->count ? lookup->ids[i] : NULL;
 }
 
-static int fail_as_ambiguous(resolution *r)
+static int fail_as_ambiguous(resolution *lookup)
 {
-    char list[sizeof(r->ids)];
+    char list[sizeof(lookup->ids)];
 
-    jobq__str_list(list, sizeof(list), candidate_at, r);
-    return jobq__error_invalid("id", "the short id \"%s\" is ambiguous: it matches %s%s", r->text,
-                               list, r->count == MAX_CANDIDATES ? ", and perhaps more" : "");
+    jobq__str_list(list, sizeof(list), candidate_at, lookup);
+    return jobq__error_invalid("id", "the short id \"%s\" is ambiguous: it matches %s%s",
+                               lookup->text, list,
+                               lookup->count == MAX_CANDIDATES ? ", and perhaps more" : "");
 }
 
 int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms,
                           char id_out[JOBQ_ID_SIZE])
 {
     const char *tilde = strchr(text, '~');
-    resolution r = {.queue = queue,
-                    .text = tilde ? tilde + 1 : text,
-                    .deadline_ms = budget_ms ? jobq__clock_mono_ms() + budget_ms : 0};
+    resolution lookup = {.queue = queue,
+                         .text = tilde ? tilde + 1 : text,
+                         .deadline_ms = budget_ms ? jobq__clock_mono_ms() + budget_ms : 0};
     jobq_info *exact = NULL;
     int rc;
 
@@ -123,14 +127,15 @@ int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms
     jobq_info_free(exact);
     if (rc != JOBQ_ENOTFOUND)
         return rc;
-    rc = tilde ? 0 : add_jobs(&r);
+
+    rc = tilde ? 0 : add_jobs(&lookup);
     if (rc < 0)
         return rc;
-    rc = add_flows(&r);
+    rc = add_flows(&lookup);
     if (rc < 0)
         return rc;
-    if (r.count > 1)
-        return fail_as_ambiguous(&r);
-    memcpy(id_out, r.ids[0], JOBQ_ID_SIZE);
-    return (int)r.count;
+    if (lookup.count > 1)
+        return fail_as_ambiguous(&lookup);
+    memcpy(id_out, lookup.ids[0], JOBQ_ID_SIZE);
+    return (int)lookup.count;
 }

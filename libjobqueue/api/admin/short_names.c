@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Resolves short job names (see jobqueue/sys/short_names.h). The stores have no index of names, so
- * this reads the places in which names occur, until it meets the name itself.
+ * Expands a short job name that a user has typed, such as SendInvoice, to the full one, such as
+ * App\Jobs\SendInvoice (jobqueue/sys/short_names.h). The stores have no index of names, so this
+ * collects candidates from workers, jobs, metrics, pauses and limits. It stops early if the given
+ * name turns out to be a full name.
  */
 #include <jobqueue/limits.h>
 #include <jobqueue/sys/array.h>
@@ -31,150 +33,153 @@ static const char *short_name(const char *name)
     return name;
 }
 
-static void consider(name_search *s, const char *name)
+static void consider(name_search *search, const char *name)
 {
-    if (!name || strcmp(short_name(name), s->lookup.name) != 0)
+    if (!name || strcmp(short_name(name), search->lookup.name) != 0)
         return;
     name = jobq_display_name(name);
-    s->is_exact |= strcmp(name, s->lookup.name) == 0;
-    for (size_t i = 0; i < s->count; i++)
-        if (strcmp(s->candidates[i], name) == 0)
+    search->is_exact |= strcmp(name, search->lookup.name) == 0;
+    for (size_t i = 0; i < search->count; i++)
+        if (strcmp(search->candidates[i], name) == 0)
             return;
-    if (s->count < MAX_CANDIDATES)
-        jobq__format(s->candidates[s->count++], JOBQ_JOB_NAME_SIZE, "%s", name);
+    if (search->count < MAX_CANDIDATES)
+        jobq__format(search->candidates[search->count++], JOBQ_JOB_NAME_SIZE, "%s", name);
 }
 
 /* ---- sources of names ------------------------------------------------------------------------ */
 
-static int read_handlers(name_search *s)
+static int read_handlers(name_search *search)
 {
     jobq_workers *workers = NULL;
-    const int rc = jobq_queue_workers(s->handle, &workers);
+    const int rc = jobq_queue_workers(search->handle, &workers);
     char name[JOBQ_JOB_NAME_SIZE];
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        for (const char *const *h = jobq_workers_get(workers, i)->handlers; *h; h++) {
-            const char *version = strrchr(*h, '@');
+        for (const char *const *handler = jobq_workers_get(workers, i)->handlers; *handler;
+             handler++) {
+            const char *version = strrchr(*handler, '@');
 
-            jobq__format(name, sizeof(name), "%.*s", version ? (int)(version - *h) : 0, *h);
-            consider(s, name);
+            jobq__format(name, sizeof(name), "%.*s", version ? (int)(version - *handler) : 0,
+                         *handler);
+            consider(search, name);
         }
     jobq_workers_free(workers);
     return rc;
 }
 
-static int read_metrics(name_search *s)
+static int read_metrics(name_search *search)
 {
     jobq_name_metrics *list;
     size_t count;
     int64_t span_ms;
-    const int rc = jobq_queue_name_metrics(s->handle, NULL, DAY_MINUTES, &list, &count, &span_ms);
+    const int rc =
+        jobq_queue_name_metrics(search->handle, NULL, DAY_MINUTES, &list, &count, &span_ms);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count; i++)
-        consider(s, list[i].name);
+        consider(search, list[i].name);
     jobq_name_metrics_free(list);
     return 0;
 }
 
-static int read_rules(name_search *s,
+static int read_rules(name_search *search,
                       int (*list)(jobq_queue *, const char *, size_t, jobq_limits **))
 {
-    const char *queue = s->lookup.queue;
+    const char *queue = search->lookup.queue;
     jobq_limits *rules = NULL;
-    const int rc = list(s->handle, queue, queue ? strlen(queue) : 0, &rules);
+    const int rc = list(search->handle, queue, queue ? strlen(queue) : 0, &rules);
 
     for (size_t i = 0; i < jobq_limits_count(rules); i++)
-        consider(s, jobq_limits_get(rules, i)->name);
+        consider(search, jobq_limits_get(rules, i)->name);
     jobq_limits_free(rules);
     return rc;
 }
 
-static int read_pauses(name_search *s)
+static int read_pauses(name_search *search)
 {
-    return read_rules(s, jobq_queue_pauses);
+    return read_rules(search, jobq_queue_pauses);
 }
 
-static int read_limits(name_search *s)
+static int read_limits(name_search *search)
 {
-    return read_rules(s, jobq_queue_limits);
+    return read_rules(search, jobq_queue_limits);
 }
 
 /* Reads up to `limit` jobs of each queue and state. All queues' finished jobs are one list. */
-static int read_jobs(name_search *s, int64_t limit)
+static int read_jobs(name_search *search, int64_t limit)
 {
     const jobq__selection selection = {
-        .filter.queue = s->lookup.queue, .states = JOBQ_ANY_STATE, .needs_only_ids = true};
-    const jobq_scan_options options = {.budget_ms = s->lookup.budget_ms};
+        .filter.queue = search->lookup.queue, .states = JOBQ_ANY_STATE, .needs_only_ids = true};
+    const jobq_scan_options options = {.budget_ms = search->lookup.budget_ms};
     char list[JOBQ_SCAN_QUEUE_SIZE + 2], previous[sizeof(list)] = "";
     const jobq_info *job;
     int64_t count = 0;
     jobq_scan *scan;
     const int rc =
-        jobq__scan_open(s->handle, &selection, &options, /* is_for_action */ true, &scan);
+        jobq__scan_open(search->handle, &selection, &options, /* is_for_action */ true, &scan);
 
     if (rc < 0)
         return rc;
-    while (!s->is_exact && (job = jobq_scan_next(scan)) != NULL) {
+    while (!search->is_exact && (job = jobq_scan_next(scan)) != NULL) {
         const int state = (int)jobq_info_number(job, JOBQ_INFO_STATE);
         const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
 
-        consider(s, jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+        consider(search, jobq_info_text(job, JOBQ_INFO_NAME, NULL));
         jobq__format(list, sizeof(list), "%d,%s", state,
                      is_finished ? "" : jobq_info_text(job, JOBQ_INFO_QUEUE, NULL));
         count = strcmp(list, previous) == 0 ? count + 1 : 1;
         memcpy(previous, list, sizeof(list));
         if (count >= limit) {
-            s->has_skipped_jobs = true;
+            search->has_skipped_jobs = true;
             jobq_scan_skip_queue(scan);
         }
     }
     return jobq_scan_finish(scan, NULL);
 }
 
-static int read_first_jobs(name_search *s)
+static int read_first_jobs(name_search *search)
 {
-    return read_jobs(s, SAMPLE_SIZE);
+    return read_jobs(search, SAMPLE_SIZE);
 }
 
 /* An action cannot be taken back, so it must not overlook a job that has exactly this name. */
-static int read_remaining_jobs(name_search *s)
+static int read_remaining_jobs(name_search *search)
 {
-    const bool is_needed = s->count == 0 || s->lookup.use == JOBQ_NAME_FOR_ACTION;
+    const bool is_needed = search->count == 0 || search->lookup.use == JOBQ_NAME_FOR_ACTION;
 
-    return s->has_skipped_jobs && is_needed ? read_jobs(s, INT64_MAX) : 0;
+    return search->has_skipped_jobs && is_needed ? read_jobs(search, INT64_MAX) : 0;
 }
 
-static int read_sources(name_search *s)
+static int read_sources(name_search *search)
 {
     static int (*const sources[])(name_search *) = {read_handlers, read_first_jobs,
                                                     read_metrics,  read_pauses,
                                                     read_limits,   read_remaining_jobs};
     int rc = 0;
 
-    if (s->lookup.use == JOBQ_NAME_FOR_RESUME)
-        return read_pauses(s);
-    if (s->lookup.use == JOBQ_NAME_FOR_LIMIT_REMOVAL)
-        return read_limits(s);
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(sources) && rc >= 0 && !s->is_exact; i++)
-        rc = sources[i](s);
+    if (search->lookup.use == JOBQ_NAME_FOR_RESUME)
+        return read_pauses(search);
+    if (search->lookup.use == JOBQ_NAME_FOR_LIMIT_REMOVAL)
+        return read_limits(search);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(sources) && rc >= 0 && !search->is_exact; i++)
+        rc = sources[i](search);
     return rc;
 }
 
 /* ---- resolving ------------------------------------------------------------------------------- */
 
-static const char *candidate_at(void *search, size_t i)
+static const char *candidate_at(void *context, size_t i)
 {
-    const name_search *s = search;
+    const name_search *search = context;
 
-    return i < s->count ? s->candidates[i] : NULL;
+    return i < search->count ? search->candidates[i] : NULL;
 }
 
 int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
                             char name_out[JOBQ_JOB_NAME_SIZE])
 {
-    name_search s = {.handle = queue, .lookup = *lookup};
+    name_search search = {.handle = queue, .lookup = *lookup};
     const char *name = lookup->name;
     char candidates[3 * JOBQ_JOB_NAME_SIZE];
     int rc;
@@ -185,23 +190,24 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
     if (jobq__check_name(name, strlen(name)) < 0 ||
         (lookup->queue && jobq__check_queue(lookup->queue, strlen(lookup->queue)) < 0))
         return JOBQ_EINVAL;
-    rc = read_sources(&s);
+
+    rc = read_sources(&search);
     if (rc < 0)
         return rc;
-    if (s.count == 0 && lookup->use == JOBQ_NAME_FOR_NEW_RULE)
+    if (search.count == 0 && lookup->use == JOBQ_NAME_FOR_NEW_RULE)
         return jobq__error_set(
             JOBQ_ENOTFOUND,
             "found no job with the name or short name \"%s\"; check the queue and the spelling, "
             "or give the full name; if this is the full name, add --exact-name (in the HTTP "
             "API, exact_name=true)",
             name);
-    if (s.count == 0 || s.is_exact)
+    if (search.count == 0 || search.is_exact)
         return 0;
-    if (s.count > 1) {
-        jobq__str_list(candidates, sizeof(candidates), candidate_at, &s);
+    if (search.count > 1) {
+        jobq__str_list(candidates, sizeof(candidates), candidate_at, &search);
         return jobq__error_invalid("name", "the job name \"%s\" is ambiguous; use one of %s", name,
                                    candidates);
     }
-    memcpy(name_out, s.candidates[0], JOBQ_JOB_NAME_SIZE);
+    memcpy(name_out, search.candidates[0], JOBQ_JOB_NAME_SIZE);
     return 1;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sorts jobs by push order (see sorted_jobs.h).
+ * Returns a queue's jobs in the order of their pushes, which no listing of a store has. copy.c
+ * needs it to preserve that order in another store. Up to MAX_PAGE_BYTES of jobs stay in memory. Of
+ * further jobs only the sort key and id are kept, and each is read again when its turn comes.
  */
 #include "api/admin/sorted_jobs.h"
 
@@ -15,7 +17,7 @@ typedef struct {
     int64_t pushed_at_ms, sequence;
     jobq_slice id;
     const jobq_record *record; /* NULL if its page was not kept */
-    bool goes_first;           /* `find` does not report this */
+    bool goes_first;           /* saved here because jobq__store_find does not return it */
 } sort_entry;
 
 static size_t estimate_bytes(const jobq_batch *page)

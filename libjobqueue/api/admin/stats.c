@@ -12,28 +12,31 @@
 
 int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out)
 {
-    jobq_counts c = {0};
+    jobq_counts counts = {0};
     int rc;
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     rc = rc < 0 ? rc : jobq__deferred_apply(queue->store, jobq__slice(name, n));
-    rc = rc < 0 ? rc : jobq__store_counts(queue->store, jobq__slice(name, n), &c);
+    rc = rc < 0 ? rc : jobq__store_counts(queue->store, jobq__slice(name, n), &counts);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
-    values_out[JOBQ_STAT_READY] = c.ready;
-    values_out[JOBQ_STAT_DELAYED] = c.delayed;
-    values_out[JOBQ_STAT_BLOCKED] = c.blocked;
-    values_out[JOBQ_STAT_RESERVED] = c.reserved;
-    values_out[JOBQ_STAT_DEAD] = c.dead - c.cancelled;
-    values_out[JOBQ_STAT_CANCELLED] = c.cancelled;
-    values_out[JOBQ_STAT_RETRYING] = c.retrying;
-    values_out[JOBQ_STAT_TOTAL] = c.ready + c.delayed + c.blocked + c.reserved + c.dead;
-    values_out[JOBQ_STAT_CAPACITY] = c.capacity;
-    values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.blocked + c.reserved;
+
+    values_out[JOBQ_STAT_READY] = counts.ready;
+    values_out[JOBQ_STAT_DELAYED] = counts.delayed;
+    values_out[JOBQ_STAT_BLOCKED] = counts.blocked;
+    values_out[JOBQ_STAT_RESERVED] = counts.reserved;
+    values_out[JOBQ_STAT_DEAD] = counts.dead - counts.cancelled;
+    values_out[JOBQ_STAT_CANCELLED] = counts.cancelled;
+    values_out[JOBQ_STAT_RETRYING] = counts.retrying;
+    values_out[JOBQ_STAT_TOTAL] =
+        counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead;
+    values_out[JOBQ_STAT_CAPACITY] = counts.capacity;
+    values_out[JOBQ_STAT_BACKLOG] =
+        counts.ready + counts.delayed + counts.blocked + counts.reserved;
     values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
-        c.ready && c.oldest_ready_at_ms ? c.now_ms - c.oldest_ready_at_ms : -1;
-    rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &c,
+        counts.ready && counts.oldest_ready_at_ms ? counts.now_ms - counts.oldest_ready_at_ms : -1;
+    rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &counts,
                                 &values_out[JOBQ_STAT_OLDEST_READY_AGE_MS]);
     rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
     values_out[JOBQ_STAT_PAUSED] = rc > 0;
@@ -55,16 +58,25 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
+/* A minute has more counters than fit into one entry of the store's activity log. It is therefore
+ * split into several entries, whose one-byte label is the number of the part. */
 static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
 {
     minute->at_ms = entry->at_ms;
-    for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS && entry->label.n == 1; i++) {
-        const size_t n = *(const uint8_t *)entry->label.p;
-        int64_t *counter = jobq__metrics_counter(minute, n * JOBQ_ACTIVITY_SUMS + i);
+    if (entry->label.n != 1)
+        return;
+    for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS; i++) {
+        const size_t part = *(const uint8_t *)entry->label.p;
+        int64_t *counter = jobq__metrics_counter(minute, part * JOBQ_ACTIVITY_SUMS + i);
 
         if (counter)
             *counter = entry->sums[i];
     }
+}
+
+static bool is_last_of_minute(const jobq_activity *entry)
+{
+    return !entry->next || entry->next->at_ms != entry->at_ms;
 }
 
 /* The entries are newest first, and the list is oldest first. */
@@ -74,15 +86,18 @@ static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, s
     size_t n = 0;
 
     for (const jobq_activity *entry = entries; entry; entry = entry->next)
-        n += !entry->next || entry->next->at_ms != entry->at_ms;
+        if (is_last_of_minute(entry))
+            n++;
     list = jobq__zalloc((n + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
+
     *list_out = list;
     *count_out = n;
     for (const jobq_activity *entry = entries; entry; entry = entry->next) {
         read_counters(entry, &list[n - 1]);
-        n -= entry->next && entry->next->at_ms != entry->at_ms;
+        if (is_last_of_minute(entry))
+            n--;
     }
     return 0;
 }
@@ -127,17 +142,18 @@ static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_
     char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
     size_t n = 0;
 
-    for (const jobq_record *r = batch->first; names && r; r = r->next) {
-        if (jobq__check_queue(r->queue.p, r->queue.n) < 0) {
+    for (const jobq_record *listed = batch->first; names && listed; listed = listed->next) {
+        if (jobq__check_queue(listed->queue.p, listed->queue.n) < 0) {
             jobq__error_clear();
             continue;
         }
-        names[n] = jobq__memdup(r->queue.p, r->queue.n);
+        names[n] = jobq__memdup(listed->queue.p, listed->queue.n);
         if (!names[n++]) {
             jobq_names_free(names, n);
             names = NULL;
         }
     }
+
     if (!names)
         return jobq__error_nomem();
     *names_out = names;

@@ -23,94 +23,98 @@ typedef struct {
 } wait_context;
 
 /* Returns 0 if the job is done, JOBQ_EDEAD, JOBQ_EPENDING or another error code. */
-static int poll_job(wait_context *w)
+static int poll_job(wait_context *waiter)
 {
     jobq_info *info;
     int64_t state;
-    int rc = jobq__info_find(w->queue, jobq__slice_text(w->queue_name[0] ? w->queue_name : NULL),
-                             w->id, w->n, &info);
+    int rc = jobq__info_find(waiter->queue,
+                             jobq__slice_text(waiter->queue_name[0] ? waiter->queue_name : NULL),
+                             waiter->id, waiter->n, &info);
 
-    if (rc == JOBQ_ENOTFOUND && w->queue_name[0]) { /* it may have moved to another queue */
+    if (rc == JOBQ_ENOTFOUND && waiter->queue_name[0]) { /* it may have moved to another queue */
         jobq__error_clear();
-        rc = jobq__info_find(w->queue, jobq__slice(NULL, 0), w->id, w->n, &info);
+        rc = jobq__info_find(waiter->queue, jobq__slice(NULL, 0), waiter->id, waiter->n, &info);
     }
     if (rc < 0)
         return rc;
+
     state = jobq_info_number(info, JOBQ_INFO_STATE);
-    jobq__format(w->queue_name, sizeof(w->queue_name), "%s",
+    jobq__format(waiter->queue_name, sizeof(waiter->queue_name), "%s",
                  jobq_info_text(info, JOBQ_INFO_QUEUE, NULL));
     if (state != JOBQ_DONE && state != JOBQ_DEAD) {
         jobq_info_free(info);
         return JOBQ_EPENDING;
     }
-    *w->info_out = info;
+    *waiter->info_out = info;
     return state == JOBQ_DONE ? 0 : JOBQ_EDEAD;
 }
 
 /* Blocks until the job may have finished. */
-static int wait_for_change(const wait_context *w, int64_t left_ms)
+static int wait_for_change(const wait_context *waiter, int64_t left_ms)
 {
-    const jobq_slice queue_name = jobq__slice_text(w->queue_name);
+    const jobq_slice queue_name = jobq__slice_text(waiter->queue_name);
     const jobq_wait wait = {.queues = &queue_name, /* only locates the job */
                             .timeout_ms = left_ms < RECHECK_MS ? left_ms : RECHECK_MS,
                             .poll_ms = POLL_MS,
                             .wake_fd = -1,
-                            .job = jobq__slice(w->id, w->n)};
-    const int rc = jobq__store_wait(w->queue->store, &wait);
+                            .job = jobq__slice(waiter->id, waiter->n)};
+    const int rc = jobq__store_wait(waiter->queue->store, &wait);
 
-    return rc == JOBQ_EINTR ? rc : jobq__count_if_failed(w->queue, rc);
+    return rc == JOBQ_EINTR ? rc : jobq__count_if_failed(waiter->queue, rc);
 }
 
-static int wait_for_job(wait_context *w)
+static int wait_for_job(wait_context *waiter)
 {
     int64_t left_ms;
     int rc;
 
     for (;;) {
-        rc = poll_job(w);
-        left_ms = w->until_mono_ms - jobq__clock_mono_ms();
+        rc = poll_job(waiter);
+        left_ms = waiter->until_mono_ms - jobq__clock_mono_ms();
         if (rc != JOBQ_EPENDING || left_ms <= 0)
             return rc;
-        rc = wait_for_change(w, left_ms);
+        rc = wait_for_change(waiter, left_ms);
         if (rc < 0)
             return rc;
     }
 }
 
 /* The error is retryable because the job may still finish. */
-static int fail_pending(const wait_context *w, int64_t timeout_ms)
+static int fail_pending(const wait_context *waiter, int64_t timeout_ms)
 {
-    jobq__error_set_subject(JOBQ_EPENDING, w->id, w->n,
-                            "job \"%.*s\" did not finish within %.10g s", (int)w->n, w->id,
-                            (double)timeout_ms / 1000);
+    jobq__error_set_subject(JOBQ_EPENDING, waiter->id, waiter->n,
+                            "job \"%.*s\" did not finish within %.10g s", (int)waiter->n,
+                            waiter->id, (double)timeout_ms / 1000);
     return jobq__error_mark_retryable(/* native code */ 0);
 }
 
-static int fail_dead(const wait_context *w)
+static int fail_dead(const wait_context *waiter)
 {
     const char *class_name = NULL, *message = NULL;
 
-    jobq_info_error(*w->info_out, &class_name, &message, NULL, NULL);
+    jobq_info_error(*waiter->info_out, &class_name, &message, NULL, NULL);
     if (!message || !*message)
         message = class_name ? class_name : "";
-    return jobq__error_set_subject(
-        JOBQ_EDEAD, w->id, w->n, "job \"%.*s\" is dead (%s)%s%s", (int)w->n, w->id,
-        jobq_info_text(*w->info_out, JOBQ_INFO_REASON, NULL), *message ? ": " : "", message);
+    return jobq__error_set_subject(JOBQ_EDEAD, waiter->id, waiter->n,
+                                   "job \"%.*s\" is dead (%s)%s%s", (int)waiter->n, waiter->id,
+                                   jobq_info_text(*waiter->info_out, JOBQ_INFO_REASON, NULL),
+                                   *message ? ": " : "", message);
 }
 
-static int fail_not_found(const wait_context *w)
+static int fail_not_found(const wait_context *waiter)
 {
     return jobq__error_set_subject(
-        JOBQ_ENOTFOUND, w->id, w->n,
+        JOBQ_ENOTFOUND, waiter->id, waiter->n,
         "no job has the id \"%.*s\"%s; a finished job is retained only if it was pushed "
         "with track or if keep_done is set",
-        (int)(w->n < 128 ? w->n : 128), w->id, w->queue_name[0] ? " any more" : "");
+        (int)(waiter->n < 128 ? waiter->n : 128), waiter->id,
+        waiter->queue_name[0] ? " any more" : "");
 }
 
 int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
                     jobq_info **info_out)
 {
-    wait_context w = {.queue = queue, .id = id, .n = n, .info_out = info_out};
+    wait_context waiter = {.queue = queue, .id = id, .n = n, .info_out = info_out};
     int rc;
 
     jobq__error_clear();
@@ -119,11 +123,11 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
     if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
                                    (long long)timeout_ms);
-    w.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
-    rc = wait_for_job(&w);
+    waiter.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
+    rc = wait_for_job(&waiter);
     if (rc == JOBQ_EPENDING)
-        return fail_pending(&w, timeout_ms);
+        return fail_pending(&waiter, timeout_ms);
     if (rc == JOBQ_EDEAD)
-        return fail_dead(&w);
-    return rc == JOBQ_ENOTFOUND ? fail_not_found(&w) : rc;
+        return fail_dead(&waiter);
+    return rc == JOBQ_ENOTFOUND ? fail_not_found(&waiter) : rc;
 }

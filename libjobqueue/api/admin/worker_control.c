@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pauses, resumes and stops one worker, or the workers of a host (rule L6). core/pauses.h says how
- * the requests are stored.
+ * Pauses, resumes and stops one worker, or all workers of a host. The text that the user has given
+ * is first resolved to a "target": a host, or a worker's whole id. The request is then stored like
+ * the pause of a queue whose name is a prefix plus the target (core/pauses.h), so workers learn of
+ * it as they do of any pause.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -20,34 +22,35 @@ typedef struct {
     jobq_workers *workers;
     jobq_limits *pauses;
     const char *target; /* a host, or a whole id */
-} selection;
+} worker_selection;
 
 /* Makes the worker with this id, or its host, the target if `text` names it. */
-static int consider_worker(selection *s, const char *id, const char *text)
+static int consider_worker(worker_selection *selection, const char *id, const char *text)
 {
-    if (!jobq__id_matches_worker(id, text) || (s->target && jobq__target_covers(s->target, id)))
+    if (!jobq__id_matches_worker(id, text) ||
+        (selection->target && jobq__target_covers(selection->target, id)))
         return 0;
-    if (s->target)
+    if (selection->target)
         return jobq__error_invalid("worker", "\"%s\" matches both %s and %s; give the whole id",
-                                   text, s->target, id);
-    s->target = jobq__id_has_host(id, text) ? text : id;
+                                   text, selection->target, id);
+    selection->target = jobq__id_has_host(id, text) ? text : id;
     return 0;
 }
 
 /* A pause outlasts its workers, so `text` may also name one of those. A worker that has replaced a
  * paused one gets the target of that pause. */
-static int consider_pauses(selection *s, const char *text)
+static int consider_pauses(worker_selection *selection, const char *text)
 {
-    const bool is_live = s->target != NULL;
+    const bool is_live = selection->target != NULL;
     const jobq_limit *pause;
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(s->pauses, i)) != NULL; i++) {
+    for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(selection->pauses, i)) != NULL; i++) {
         if (strcmp(pause->worker, text) == 0 ||
-            (is_live && jobq__id_is_same_instance(pause->worker, s->target)))
-            s->target = pause->worker;
+            (is_live && jobq__id_is_same_instance(pause->worker, selection->target)))
+            selection->target = pause->worker;
         else if (!is_live && strchr(pause->worker, ':'))
-            rc = consider_worker(s, pause->worker, text);
+            rc = consider_worker(selection, pause->worker, text);
     }
     return rc;
 }
@@ -61,7 +64,7 @@ static int fail_no_worker(const char *text)
 }
 
 /* The caller frees the selection, also after an error. */
-static int select_target(jobq_queue *queue, const char *text, selection *s)
+static int select_target(jobq_queue *queue, const char *text, worker_selection *selection)
 {
     int rc;
 
@@ -71,18 +74,18 @@ static int select_target(jobq_queue *queue, const char *text, selection *s)
                             MAX_TARGET_BYTES, text ? text : "");
         return JOBQ_EINVAL;
     }
-    rc = jobq_queue_workers(queue, &s->workers);
-    rc = rc < 0 ? rc : jobq_queue_paused_workers(queue, &s->pauses);
-    for (size_t i = 0; rc == 0 && i < jobq_workers_count(s->workers); i++)
-        rc = consider_worker(s, jobq_workers_get(s->workers, i)->id, text);
-    rc = rc < 0 ? rc : consider_pauses(s, text);
-    return rc < 0 || s->target ? rc : fail_no_worker(text);
+    rc = jobq_queue_workers(queue, &selection->workers);
+    rc = rc < 0 ? rc : jobq_queue_paused_workers(queue, &selection->pauses);
+    for (size_t i = 0; rc == 0 && i < jobq_workers_count(selection->workers); i++)
+        rc = consider_worker(selection, jobq_workers_get(selection->workers, i)->id, text);
+    rc = rc < 0 ? rc : consider_pauses(selection, text);
+    return rc < 0 || selection->target ? rc : fail_no_worker(text);
 }
 
-static void free_selection(selection *s)
+static void free_selection(worker_selection *selection)
 {
-    jobq_workers_free(s->workers);
-    jobq_limits_free(s->pauses);
+    jobq_workers_free(selection->workers);
+    jobq_limits_free(selection->pauses);
 }
 
 static jobq_slice format_request(char out[JOBQ__QUEUE_SIZE], const char *prefix, const char *target)
@@ -106,94 +109,98 @@ int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_m
                             jobq_attribution attribution)
 {
     char name[JOBQ__QUEUE_SIZE];
-    selection s = {0};
+    worker_selection selection = {0};
     int rc = jobq__pause_check(ttl_ms, attribution);
 
-    rc = rc < 0 ? rc : select_target(queue, worker, &s);
+    rc = rc < 0 ? rc : select_target(queue, worker, &selection);
     if (rc == 0)
-        rc = jobq__pause_store(queue, format_request(name, JOBQ__PAUSE_WORKER, s.target), ttl_ms,
-                               attribution);
-    free_selection(&s);
+        rc = jobq__pause_store(queue, format_request(name, JOBQ__PAUSE_WORKER, selection.target),
+                               ttl_ms, attribution);
+    free_selection(&selection);
     return rc;
 }
 
 /* Whether the pause of `other` holds one of the selected workers. */
-static bool overlaps(const selection *s, const char *other)
+static bool overlaps(const worker_selection *selection, const char *other)
 {
-    const jobq_worker_info *w;
+    const jobq_worker_info *worker;
 
-    for (size_t i = 0; (w = jobq_workers_get(s->workers, i)) != NULL; i++)
-        if (jobq__target_covers(s->target, w->id) && jobq__target_covers(other, w->id))
+    for (size_t i = 0; (worker = jobq_workers_get(selection->workers, i)) != NULL; i++)
+        if (jobq__target_covers(selection->target, worker->id) &&
+            jobq__target_covers(other, worker->id))
             return true;
     return false;
 }
 
-static int resume_selected(jobq_queue *queue, const selection *s)
+static int resume_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_limit *pause, *own = NULL, *other = NULL;
     int rc = 0;
 
-    for (size_t i = 0; (pause = jobq_limits_get(s->pauses, i)) != NULL; i++) {
-        if (strcmp(pause->worker, s->target) == 0)
+    for (size_t i = 0; (pause = jobq_limits_get(selection->pauses, i)) != NULL; i++) {
+        if (strcmp(pause->worker, selection->target) == 0)
             own = pause;
-        else if (overlaps(s, pause->worker))
+        else if (overlaps(selection, pause->worker))
             other = pause;
     }
+
     if (own)
         rc = send_request(queue, (jobq_control){.action = JOBQ_CONTROL_RESUME}, JOBQ__PAUSE_WORKER,
-                          s->target);
+                          selection->target);
     if (rc == 0 && other)
         return jobq__error_set(JOBQ_EINCOMPLETE,
                                "%s is still paused; run \"jobqueue resume --worker=%s\"",
                                other->worker, other->worker);
     return own ? rc
-               : jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused", s->target);
+               : jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused",
+                                 selection->target);
 }
 
 int jobq_queue_resume_worker(jobq_queue *queue, const char *worker)
 {
-    selection s = {0};
-    int rc = select_target(queue, worker, &s);
+    worker_selection selection = {0};
+    int rc = select_target(queue, worker, &selection);
 
-    rc = rc < 0 ? rc : resume_selected(queue, &s);
-    free_selection(&s);
+    rc = rc < 0 ? rc : resume_selected(queue, &selection);
+    free_selection(&selection);
     return rc;
 }
 
 /* Each worker gets its own request, so that those which start on the host later are unaffected. */
-static int stop_selected(jobq_queue *queue, const selection *s)
+static int stop_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_control request = {.action = JOBQ_CONTROL_PAUSE, .ttl_ms = STOP_TTL_MS};
-    const jobq_worker_info *w, *caller = NULL;
+    const jobq_worker_info *worker, *unstoppable = NULL;
     int rc, count = 0;
 
-    for (size_t i = 0; (w = jobq_workers_get(s->workers, i)) != NULL; i++) {
-        if (!jobq__target_covers(s->target, w->id))
+    for (size_t i = 0; (worker = jobq_workers_get(selection->workers, i)) != NULL; i++) {
+        if (!jobq__target_covers(selection->target, worker->id))
             continue;
-        if (!w->queues[0]) {
-            caller = w;
+        if (!worker->queues[0]) { /* a caller of jobq_queue_reserve registers no queues */
+            unstoppable = worker;
             continue;
         }
-        rc = send_request(queue, request, JOBQ__STOP_WORKER, w->id);
+        rc = send_request(queue, request, JOBQ__STOP_WORKER, worker->id);
         if (rc < 0)
             return rc;
         count++;
     }
-    if (caller)
+
+    if (unstoppable)
         return jobq__error_set(
             JOBQ_EINCOMPLETE,
             "%d stopping, but %s cannot be stopped, because it runs its own loop, as queue:work "
             "and messenger:consume do; run \"jobqueue pause --worker=%s\", or send it SIGTERM",
-            count, caller->id, s->target);
-    return count ? count : fail_no_worker(s->target);
+            count, unstoppable->id, selection->target);
+    return count ? count : fail_no_worker(selection->target);
 }
 
 int jobq_queue_stop_worker(jobq_queue *queue, const char *worker)
 {
-    selection s = {0};
-    int rc = select_target(queue, worker, &s);
+    worker_selection selection = {0};
+    int rc = select_target(queue, worker, &selection);
 
-    rc = rc < 0 ? rc : stop_selected(queue, &s);
-    free_selection(&s);
+    rc = rc < 0 ? rc : stop_selected(queue, &selection);
+    free_selection(&selection);
     return rc;
 }
