@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Collects the messages of a bulk push into chunks, and reuses them from one chunk to the next.
+ *
+ * A binding fills the message from jobq_bulk_next and calls jobq_bulk_add, until that reports a
+ * full chunk. It then calls jobq_bulk_send, and reads each outcome with jobq_bulk_result. A "tag"
+ * is the caller's own number for a message.
  */
 #include <jobqueue/sys/bulk.h>
 
@@ -32,13 +36,13 @@ void jobq_bulk_free(jobq_bulk *bulk)
     jobq__free(bulk);
 }
 
-static size_t payload_size(const jobq_message *m)
+static size_t payload_size(const jobq_message *message)
 {
     const void *body;
-    size_t n = m->body.n;
+    size_t n = message->body.n;
 
-    if (!m->has_body && m->writer)
-        (void)jobq_writer_finish(m->writer, &body, &n); /* fails if no payload was written */
+    if (!message->has_body && message->writer)
+        (void)jobq_writer_finish(message->writer, &body, &n); /* fails if no payload was written */
     return n;
 }
 
@@ -46,28 +50,28 @@ static size_t payload_size(const jobq_message *m)
 static void discard_results(jobq_bulk *bulk)
 {
     while (bulk->sent > 0) {
-        jobq_message **m = &bulk->messages[--bulk->sent];
+        jobq_message **message = &bulk->messages[--bulk->sent];
 
-        if (payload_size(*m) > MAX_REUSED_BYTES) {
-            jobq_message_free(*m);
-            *m = NULL;
+        if (payload_size(*message) > MAX_REUSED_BYTES) {
+            jobq_message_free(*message);
+            *message = NULL;
         }
     }
 }
 
 jobq_message *jobq_bulk_next(jobq_bulk *bulk)
 {
-    jobq_message **m = &bulk->messages[bulk->count];
+    jobq_message **message = &bulk->messages[bulk->count];
 
     if (bulk->count == JOBQ_PUSH_CHUNK) {
         jobq__error_set(JOBQ_EINVAL, "the chunk is full; call jobq_bulk_send first");
         return NULL;
     }
     discard_results(bulk);
-    if (!*m)
-        *m = jobq_message_new();
-    jobq_message_reset(*m);
-    return *m;
+    if (!*message)
+        *message = jobq_message_new();
+    jobq_message_reset(*message);
+    return *message;
 }
 
 bool jobq_bulk_add(jobq_bulk *bulk, int64_t tag)

@@ -17,14 +17,14 @@
 enum { STORED = 0, DUPLICATE = 1 }; /* results of a push; 2 means that it replaced a job */
 
 /* Records the message's result and updates the counters. If rc < 0, the last error must be set. */
-static int record_result(jobq_queue *queue, jobq_message *m, int rc)
+static int record_result(jobq_queue *queue, jobq_message *message, int rc)
 {
-    m->result = rc;
+    message->result = rc;
     if (rc == JOBQ_PUSH_STORED)
         jobq__counters_of(queue)[JOBQ__COUNT_PUSHED]++;
     if (rc < 0) {
         jobq__counters_of(queue)[JOBQ__COUNT_PUSH_REJECTED]++;
-        jobq__error_save(&m->error);
+        jobq__error_save(&message->error);
     }
     return rc;
 }
@@ -33,77 +33,80 @@ static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 
 /* For on_duplicate=error. m->id has already been replaced by the id of the job that holds the
  * unique key. */
-static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
+static int fail_duplicate_key(const jobq_message *message, const jobq_push *item)
 {
-    return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
+    return jobq__error_set_subject(JOBQ_EEXISTS, message->id, strlen(message->id),
                                    "job \"%s\" of queue \"%.*s\" has the unique key \"%.*s\"",
-                                   m->id, (int)item->queue.n, (const char *)item->queue.p,
+                                   message->id, (int)item->queue.n, (const char *)item->queue.p,
                                    (int)item->unique.n, (const char *)item->unique.p);
 }
 
-static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_push *item,
+static int fail_rejected(jobq_queue *queue, const jobq_message *message, const jobq_push *item,
                          jobq__full_queue *full)
 {
     switch (item->result) {
     case JOBQ_EEXISTS:
-        return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
-                                       "a job with the id \"%s\" already exists", m->id);
+        return jobq__error_set_subject(JOBQ_EEXISTS, message->id, strlen(message->id),
+                                       "a job with the id \"%s\" already exists", message->id);
     case JOBQ_EFULL:
         return jobq__capacity_error(queue, item->queue, full);
     case JOBQ_EGUARD:
-        return jobq__error_set_subject(JOBQ_EGUARD, m->id, strlen(m->id),
+        return jobq__error_set_subject(JOBQ_EGUARD, message->id, strlen(message->id),
                                        "the guard of job \"%s\" was false; nothing was stored",
-                                       m->id);
+                                       message->id);
     case JOBQ_ELIMIT:
         return jobq__error_set(JOBQ_ELIMIT,
                                "job \"%s\" is too large for the store: its body has %zu byte%s",
-                               m->id, item->body.n, jobq__plural((int64_t)item->body.n));
+                               message->id, item->body.n, jobq__plural((int64_t)item->body.n));
     default:
-        return jobq__error_set(item->result, "job \"%s\" was rejected by the store", m->id);
+        return jobq__error_set(item->result, "job \"%s\" was rejected by the store", message->id);
     }
 }
 
-static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_push *item,
+static int record_item_result(jobq_queue *queue, jobq_message *message, const jobq_push *item,
                               jobq__full_queue *full)
 {
-    const jobq__settings *s = &m->options->s;
+    const jobq__settings *settings = &message->options->s;
 
     jobq__error_clear();
     if (item->result == STORED)
-        return record_result(queue, m, STORED);
-    if (item->result == JOBQ_EEXISTS && s->idempotent)
-        return record_result(queue, m, DUPLICATE);
+        return record_result(queue, message, STORED);
+    if (item->result == JOBQ_EEXISTS && settings->idempotent)
+        return record_result(queue, message, DUPLICATE);
     if (item->result < 0)
-        return record_result(queue, m, fail_rejected(queue, m, item, full));
-    memcpy(m->id, item->key_owner, sizeof(item->key_owner));
-    if (item->result == DUPLICATE && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
-        return record_result(queue, m, fail_duplicate_key(m, item));
-    return record_result(queue, m, item->result);
+        return record_result(queue, message, fail_rejected(queue, message, item, full));
+    memcpy(message->id, item->key_owner, sizeof(item->key_owner));
+    if (item->result == DUPLICATE && settings->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
+        return record_result(queue, message, fail_duplicate_key(message, item));
+    return record_result(queue, message, item->result);
 }
 
 /* ---- single push ----------------------------------------------------------------------------- */
 
 /* Records a failed store call. The error's subject is the job id, so that the caller can look the
  * job up after a lost reply. */
-static int record_failure(jobq_message *m, int rc)
+static int record_failure(jobq_message *message, int rc)
 {
-    jobq__error_save(&m->error);
-    memcpy(m->error.subject, m->id, strlen(m->id) + 1);
-    m->result = rc;
-    return jobq__error_restore(&m->error);
+    jobq__error_save(&message->error);
+    memcpy(message->error.subject, message->id, strlen(message->id) + 1);
+    message->result = rc;
+    return jobq__error_restore(&message->error);
 }
 
-/* In the application's transaction, a push that may meet a duplicate is deferred. */
-static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
+/* Validates and encodes a message. Inside the application's transaction, looking for a duplicate
+ * would lock rows until the commit. Such a push is therefore "deferred": it is only recorded now,
+ * and applied after the commit (orchestration/coordinator/deferred.h). */
+static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *item)
 {
     char name[JOBQ__OPTION_NAME_SIZE];
-    int rc = jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
+    int rc =
+        jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 
     jobq__has_pushed = true;
     if (rc < 0 || !queue->in_transaction || !(item->unique.p || item->idempotent))
         return rc;
     if (item->on_duplicate == JOBQ_DUPLICATE_ERROR) {
-        jobq__conf_format_merged_name(m->options, "on_duplicate", name, sizeof(name));
+        jobq__conf_format_merged_name(message->options, "on_duplicate", name, sizeof(name));
         return jobq__error_invalid(
             name,
             "option \"%s\" cannot be \"error\" in a transaction, because "
@@ -111,13 +114,14 @@ static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
             "outside the transaction",
             name);
     }
-    rc = jobq__deferred_encode_push(&m->deferred, item);
-    item->deferred = jobq__slice(m->deferred.p, m->deferred.n);
+    rc = jobq__deferred_encode_push(&message->deferred, item);
+    item->deferred = jobq__slice(message->deferred.p, message->deferred.n);
     return rc;
 }
 
-/* Returns the store through which to push the items, in *store_out. Only the store's own connection
- * to a server resolves unique keys, after the deferred pushes that were committed earlier. */
+/* Chooses the connection for the push. Items with a unique key use the library's own connection to
+ * a server, and not the application's. Earlier deferred pushes are applied first, because they may
+ * have the same key. */
 static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
                          jobq__store **store_out)
 {
@@ -150,24 +154,25 @@ static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
     return rc;
 }
 
-static int push_item(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full_queue *full)
+static int push_item(jobq_queue *queue, jobq_message *message, jobq_push *item,
+                     jobq__full_queue *full)
 {
     const int rc = jobq__count_if_failed(queue, send_items(queue, item, 1));
 
-    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
+    return rc < 0 ? record_failure(message, rc) : record_item_result(queue, message, item, full);
 }
 
-int jobq_queue_push(jobq_queue *queue, jobq_message *m)
+int jobq_queue_push(jobq_queue *queue, jobq_message *message)
 {
     jobq__full_queue full = {0};
     jobq_push item;
     int rc;
 
     jobq__error_clear();
-    if (!queue || !m)
+    if (!queue || !message)
         return jobq__error_set(JOBQ_EINVAL, "queue and message must not be NULL");
-    rc = prepare_item(queue, m, &item);
-    return rc < 0 ? record_result(queue, m, rc) : push_item(queue, m, &item, &full);
+    rc = prepare_item(queue, message, &item);
+    return rc < 0 ? record_result(queue, message, rc) : push_item(queue, message, &item, &full);
 }
 
 /* ---- batch push ------------------------------------------------------------------------------ */
@@ -188,15 +193,15 @@ static int grow_items(jobq_queue *queue, size_t n)
 
 /* Fills queue->items with the valid messages and returns their count. Invalid messages receive
  * their error. */
-static size_t prepare_all(jobq_queue *queue, jobq_message *const *m, size_t n)
+static size_t prepare_all(jobq_queue *queue, jobq_message *const *messages, size_t n)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        int rc = prepare_item(queue, m[i], &queue->items[count]);
+        int rc = prepare_item(queue, messages[i], &queue->items[count]);
 
         if (rc < 0)
-            record_result(queue, m[i], rc);
+            record_result(queue, messages[i], rc);
         else
             count++;
     }
@@ -213,7 +218,8 @@ static bool should_push_individually(int rc)
 
 /* Records each message's result and returns the number of stored jobs. A failed call may have
  * stored some of them. */
-static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, size_t n, int rc)
+static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *messages, size_t n,
+                                    int rc)
 {
     struct jobq_error failure;
     jobq_push *item = queue->items;
@@ -222,41 +228,42 @@ static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, s
 
     jobq__error_save(&failure);
     for (size_t i = 0; i < n; i++) {
-        if (m[i]->result < 0)
+        if (messages[i]->result < 0)
             continue;
         if (should_push_individually(rc) && item->result == rc) {
-            stored += push_item(queue, m[i], item, &full) == STORED;
+            stored += push_item(queue, messages[i], item, &full) == STORED;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
-            record_failure(m[i], rc);
+            record_failure(messages[i], rc);
         } else {
-            stored += record_item_result(queue, m[i], item, &full) == STORED;
+            stored += record_item_result(queue, messages[i], item, &full) == STORED;
         }
         item++;
     }
     return stored;
 }
 
-int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
+int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *messages, size_t n)
 {
     size_t count;
     int64_t stored;
     int rc;
 
     jobq__error_clear();
-    if (!queue || (n && !m) || n > INT32_MAX)
+    if (!queue || (n && !messages) || n > INT32_MAX)
         return jobq__error_set(JOBQ_EINVAL, "expected a queue and 0 to 2147483647 messages");
     for (size_t i = 0; i < n; i++)
-        if (!m[i])
+        if (!messages[i])
             return jobq__error_set(JOBQ_EINVAL, "message %zu is NULL", i);
     rc = grow_items(queue, n);
     if (rc < 0)
         return rc;
-    count = prepare_all(queue, m, n);
+
+    count = prepare_all(queue, messages, n);
     jobq__error_clear();
     if (count)
         rc = jobq__count_if_failed(queue, send_items(queue, queue->items, count));
-    stored = record_batch_results(queue, m, n, rc);
+    stored = record_batch_results(queue, messages, n, rc);
     if (rc < 0 && !should_push_individually(rc))
         return rc;
     jobq__error_clear();

@@ -234,6 +234,21 @@ static void stop_heartbeat(jobq__reservation *res)
     res->heartbeat = NULL;
 }
 
+/* Does the follow-up work of a settlement, because the application may run no worker that would. */
+static void finish_settlement(jobq__reservation *res, const jobq__disposition *disposition,
+                              const jobq_settlement *settlement)
+{
+    const jobq_job *job = &res->job;
+
+    if (disposition->leaves_undos &&
+        jobq__undo_if_cancelled(res->queue->store, jobq__slice_text(job->id)) < 0)
+        jobq__error_clear(); /* the job is settled, and shows that its undos are pending */
+    if (res->is_coordinated)
+        jobq__coordinate_after_settlement(res->queue, job->queue);
+    if (settlement->failure_hook)
+        jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
+}
+
 static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__reservation *res = reservation_of(job);
@@ -247,6 +262,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     rc = jobq__reservation_review_undos(res, res->worker_id, &outcome, &disposition);
     if (rc < 0)
         return rc;
+
     jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);
     if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
@@ -257,29 +273,23 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         settlement.result = 0;
         rc = jobq__reservation_send(res, res->worker_id, &settlement);
     }
-    rc = is_done_elsewhere(res, rc, settlement.result)
-             ? 0
-             : map_settle_error(res, rc, settlement.result);
+    if (!is_done_elsewhere(res, rc, settlement.result))
+        rc = map_settle_error(res, rc, settlement.result);
     jobq__count_if_failed(res->queue, rc);
-    if (rc == 0) {
-        if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
-            outcome = JOBQ_OUTCOME_DONE;
-            disposition.op = JOBQ_OP_DONE;
-            disposition.cause = JOBQ__CAUSE_OUTCOME;
-        }
-        count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
-        release_worker_record(res);
-        if (disposition.leaves_undos &&
-            jobq__undo_if_cancelled(res->queue->store, jobq__slice_text(job->id)) < 0)
-            jobq__error_clear(); /* the job is settled, and shows that its undos are pending */
-        if (res->is_coordinated)
-            jobq__coordinate_after_settlement(res->queue, job->queue);
-        if (settlement.failure_hook)
-            jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
-    } else if (rc == JOBQ_ELEASE) {
+    if (rc == JOBQ_ELEASE)
         res->lost = true;
+    if (rc != 0)
+        return rc;
+
+    if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
+        outcome = JOBQ_OUTCOME_DONE;
+        disposition.op = JOBQ_OP_DONE;
+        disposition.cause = JOBQ__CAUSE_OUTCOME;
     }
-    return rc;
+    count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
+    release_worker_record(res);
+    finish_settlement(res, &disposition, &settlement);
+    return 0;
 }
 
 static bool is_reservation_lost(const jobq_job *job)
@@ -340,6 +350,7 @@ static void poll_cancellation(jobq__reservation *res)
             res->queue, jobq__store_list_reserved(res->queue->store,
                                                   jobq__slice_text(res->worker_id), batch)) < 0)
         return;
+
     for (record = batch->first; record; record = record->next)
         if (jobq__token_equal(record->token, res->job.token))
             break;

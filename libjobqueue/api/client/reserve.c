@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * jobq_queue_reserve, for callers that run their own loop. Each reservation has a separate worker
- * record, so that an expired lease affects only that job. The handle keeps one spare record, the
- * "idle lease", for the next call.
+ * Implements jobq_queue_reserve, which gives one job to a caller that runs its own loop, such as
+ * Laravel's queue:work. There may be no jobqueue worker, so a call also does a worker's other
+ * duties:
  *
- * An empty poll costs one exchange (the store call that fetches jobs). A job costs two more writes:
- * one to mark it as running (so that an expired lease counts as a crash) and one to settle
- * (acknowledge) it.
+ * 1. If maintenance is due, it makes delayed jobs ready and recovers the jobs of dead workers.
+ * 2. It fetches a job from the queues that are not paused. That store call is an "exchange".
+ * 3. If the store asks for it, it runs the coordinator, which applies limits, schedules and flows.
+ * 4. If the job must not start (it has expired, or a limit has yet to "admit" it), it stores that
+ *    outcome ("settles" the job) and fetches another.
+ * 5. It marks the job as running, so that an expired lease counts as a crash.
+ *
+ * Each reservation has a separate worker record in the store, so that an expired lease affects only
+ * that job. The handle keeps one spare record, the "idle lease", for the next call.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -47,7 +53,7 @@ typedef struct {
     int64_t control_version; /* a number in the store that changes with every pause or resume */
     bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
     bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
-    uint8_t flow_check; /* of the fetched job */
+    uint8_t flow_check; /* whether the fetched job's chain or batch lets it start */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
     jobq__disposition block;  /* for must_block */
     int refetches;
@@ -66,6 +72,7 @@ static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
     } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
+
     rc = jobq__reservation_renew(queue, idle_lease->id, lease_ms, NULL);
     if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
         idle_lease->id[0] = '\0';
@@ -103,12 +110,14 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
         if (!exchange.settle)
             return jobq__error_nomem();
     }
+
     for (const jobq_record *record = queue->batch.first; rc == 0 && record; record = record->next)
         exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
     if (rc == 0 && exchange.settle_count)
         rc = jobq__store_exchange(queue->store, &exchange);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
+
     queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
     jobq__store_deregister(queue->store,
                            exchange.worker); /* best effort: the record expires anyway */
@@ -192,6 +201,38 @@ static int coordinate(reserve_context *ctx, const jobq_exchange *fetch)
     return rc < 0 ? rc : 0;
 }
 
+/* Copies the fetched job into the reservation. Returns 0 or an error code. */
+static int fill_reservation(reserve_context *ctx, jobq_record *record)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq__reservation *res = ctx->res;
+    jobq__policy *policy = &res->job.policy;
+    int rc;
+
+    ctx->flow_check = record->flow_check;
+    res->admission = record->admission;
+    res->is_coordinated = record->group.p || record->journaled;
+    res->cancel = record->cancel;
+    res->waited_ms = jobq__metrics_wait_ms(record, ctx->now_ms);
+    if (record->fence == 1) /* the fence counts deliveries, so this is the first */
+        jobq__metrics_count_push(&queue->metrics, record->queue, record->enqueued_at_ms,
+                                 ctx->now_ms);
+
+    jobq__steps_correct_counters(queue->store, record, &record->counters);
+    ctx->block = jobq__block_disposition(record);
+    rc = jobq__job_fill(&res->job, record, NULL, NULL, ctx->now_ms);
+    res->group = jobq__lane_group(record->group);
+    if (res->group.p)
+        res->group = jobq__arena_slice(&res->job.arena, res->group.p, res->group.n);
+
+    policy->max_crashes = queue->conf->s.max_crashes;
+    policy->keep_done_ms = queue->conf->s.keep_done_ms;
+    policy->keep_dead_ms = queue->conf->s.keep_dead_ms;
+    policy->keeps_log = queue->conf->s.job_log;
+    jobq__policy_apply_retention(policy, record);
+    return rc;
+}
+
 /* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
 static int fetch_job(reserve_context *ctx)
 {
@@ -210,9 +251,13 @@ static int fetch_job(reserve_context *ctx)
     exchange.status = jobq_batch_alloc(&queue->batch, ctx->active_count * sizeof(*exchange.status));
     if (!exchange.status)
         return jobq__error_nomem();
+
     rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
-    if (rc == 0 && (rc = jobq__deferred_refetch(queue->store, &exchange)) < 0)
-        mark_lease_in_doubt(queue);
+    if (rc == 0) {
+        rc = jobq__deferred_refetch(queue->store, &exchange);
+        if (rc < 0)
+            mark_lease_in_doubt(queue);
+    }
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
     ctx->control_version = exchange.control_version;
@@ -222,31 +267,13 @@ static int fetch_job(reserve_context *ctx)
             mark_lease_in_doubt(queue);
         return rc;
     }
+
     rc = coordinate(ctx, &exchange);
     if (rc < 0 || !queue->batch.first)
         return rc;
     if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
         jobq__error_clear(); /* only that member is postponed */
-    ctx->flow_check = queue->batch.first->flow_check;
-    ctx->res->admission = queue->batch.first->admission;
-    ctx->res->is_coordinated = queue->batch.first->group.p || queue->batch.first->journaled;
-    ctx->res->cancel = queue->batch.first->cancel;
-    ctx->res->waited_ms = jobq__metrics_wait_ms(queue->batch.first, exchange.now_ms);
-    if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
-        jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
-                                 queue->batch.first->enqueued_at_ms, exchange.now_ms);
-    jobq__steps_correct_counters(queue->store, queue->batch.first, &queue->batch.first->counters);
-    ctx->block = jobq__block_disposition(queue->batch.first);
-    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
-    ctx->res->group = jobq__lane_group(queue->batch.first->group);
-    if (ctx->res->group.p)
-        ctx->res->group =
-            jobq__arena_slice(&ctx->res->job.arena, ctx->res->group.p, ctx->res->group.n);
-    ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
-    ctx->res->job.policy.keep_done_ms = queue->conf->s.keep_done_ms;
-    ctx->res->job.policy.keep_dead_ms = queue->conf->s.keep_dead_ms;
-    ctx->res->job.policy.keeps_log = queue->conf->s.job_log;
-    jobq__policy_apply_retention(&ctx->res->job.policy, queue->batch.first);
+    rc = fill_reservation(ctx, queue->batch.first);
     if (rc < 0)
         mark_lease_in_doubt(queue);
     return rc < 0 ? rc : 1;
@@ -412,12 +439,16 @@ static int block_job(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
     int rc = settle_undelivered(ctx, &ctx->block, JOBQ_OUTCOME_UNSTARTED);
+    bool has_more = rc == 0 && !ctx->res->admission;
 
     ctx->refetches = 0;
-    rc = rc < 0 ? rc : !ctx->res->admission;
-    while (rc > 0 && (rc = ensure_idle_lease(queue, ctx->lease_ms)) == 0)
-        rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
-                                    ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
+    while (has_more) {
+        rc = ensure_idle_lease(queue, ctx->lease_ms);
+        if (rc == 0)
+            rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
+                                        ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
+        has_more = rc > 0;
+    }
     if (rc < 0 && queue->idle_lease.id[0])
         mark_lease_in_doubt(queue);
     return rc;
@@ -447,6 +478,20 @@ static bool may_have_resumed(const reserve_context *ctx)
            ctx->control_version != ctx->queue->pauses.control_version;
 }
 
+/* Like fetch_job, but first leaves out the paused queues. */
+static int fetch_unpaused_job(reserve_context *ctx)
+{
+    const int has_queues = choose_queues(ctx);
+    int rc;
+
+    ctx->fetch_again = false;
+    if (has_queues <= 0)
+        return has_queues;
+    rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
+    return rc < 0 ? rc : fetch_job(ctx);
+}
+
+/* Fetches jobs until one may start. Returns 1, 0 if there is none, or an error code. */
 static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
@@ -454,28 +499,26 @@ static int fetch_deliverable_job(reserve_context *ctx)
     ctx->refetches = 0;
     ctx->control_version = ctx->queue->pauses.control_version;
     for (;;) {
-        int rc = choose_queues(ctx);
+        const int fetched = fetch_unpaused_job(ctx);
+        int delivered;
 
-        ctx->fetch_again = false;
-        if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
-            rc = fetch_job(ctx);
-        if (rc == 0 && !polled_again && may_have_resumed(ctx)) {
+        if (fetched == 0 && !polled_again && may_have_resumed(ctx)) {
             polled_again = true;
             continue;
         }
         if (ctx->fetch_again && ++ctx->refetches > MAX_REFETCHES)
             ctx->fetch_again = false;
-        if (rc == 0 && ctx->fetch_again)
+        if (fetched == 0 && ctx->fetch_again)
             continue;
-        if (rc <= 0)
-            return rc;
+        if (fetched <= 0)
+            return fetched;
         /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
          * then runs maintenance, which makes them ready, and fetches again. */
         if (ctx->overdue)
             return requeue_job(ctx);
-        rc = deliver_or_settle(ctx);
-        if (rc != 0)
-            return rc;
+        delivered = deliver_or_settle(ctx);
+        if (delivered != 0)
+            return delivered;
     }
 }
 
@@ -488,7 +531,8 @@ static int reserve_job(reserve_context *ctx)
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
                                       ctx->count, /* one_step */ false);
     ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
-    rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
+    if (rc == 0 && ctx->maintained)
+        rc = run_maintenance(ctx);
     rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
     if (rc == 0 && !ctx->maintained && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms) {
         ctx->maintained = true;
@@ -552,6 +596,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
             jobq__error_clear();
         return rc;
     }
+
     queue->counters[JOBQ__COUNT_RECEIVED]++;
     queue->counters[JOBQ__COUNT_LAST_AGE] =
         ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the revision of a running job: the payload and options of its retry. Nothing is stored
- * until the job is settled.
+ * Lets a framework give the retry of a running job another payload and other options, as Celery's
+ * retry(args=...) does. These are the job's "revision". It stays in memory until the outcome of the
+ * attempt is stored.
  */
 #include <jobqueue/sys/worker.h>
 
@@ -27,14 +28,18 @@ static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
         header.tags = changes.tags;
     if (changes.sensitive.p)
         header.sensitive = changes.sensitive;
-    /* A manual retry resets the failures, but not the header. */
+
+    /* The framework has decided on this retry, so it must not use up the job's own tries. The cap
+     * is needed because a manual retry resets the failures, but not the header. */
     if (header.extra_tries > job->counters.failures)
         header.extra_tries = job->counters.failures;
-    header.extra_tries += !job->is_throttled;
+    if (!job->is_throttled)
+        header.extra_tries++;
     return jobq__header_write_for_body(out, &header, given->body);
 }
 
-/* The whole revision must fit into the buffer that a pool has for a result. */
+/* A child process passes the revision to its worker in the buffer for results, so it must fit
+ * there. */
 static int set_revision(jobq_job *job, const jobq_push *item)
 {
     const int64_t max_size = jobq__job_max_result(job);
@@ -42,13 +47,17 @@ static int set_revision(jobq_job *job, const jobq_push *item)
     int rc = 0;
 
     jobq__revision_write(&encoded, item);
-    if (encoded.n > (size_t)max_size)
+    if (encoded.n > (size_t)max_size) {
         rc = jobq__error_set(JOBQ_EPAYLOAD,
                              "the retry of job \"%s\" has %zu bytes, max_payload allows %lld",
                              job->id, encoded.n, (long long)max_size);
-    else if (encoded.failed ||
-             !(job->revision = jobq__arena_slice(&job->arena, encoded.p, encoded.n)).p)
+    } else if (encoded.failed) {
         rc = jobq__error_nomem();
+    } else {
+        job->revision = jobq__arena_slice(&job->arena, encoded.p, encoded.n);
+        if (!job->revision.p)
+            rc = jobq__error_nomem();
+    }
     jobq__buf_free(&encoded);
     return rc;
 }
@@ -65,6 +74,7 @@ int jobq_job_revise(jobq_job *job, jobq_message *message)
     rc = jobq__job_check_open(job, JOBQ_EINVAL);
     if (rc < 0)
         return rc;
+
     rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &item);
     if (rc < 0)
         return rc;

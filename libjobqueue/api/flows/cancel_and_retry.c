@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels and deletes flows, and retries or deletes their dead jobs. These calls also run the
- * coordinator, so that their effect is visible when they return, even if no worker is running.
+ * Cancels and deletes flows, and retries or deletes their dead jobs. A flow is a chain, batch or
+ * graph of jobs, its "members". Its state is a "summary" record in its "home" queue.
  *
- * A flow is a chain, batch or graph of jobs, which are its "members". The coordinator is the code
- * that advances flows, normally in a worker.
+ * Flows change asynchronously: events are appended to a queue's journal, and workers apply them in
+ * "rounds" of the coordinator. The calls here also run such rounds (jobq__coordinator_catch_up), so
+ * that their effect is visible when they return, even if no worker is running.
  */
 #include <jobqueue/control.h>
 
@@ -74,10 +75,14 @@ static int notice_retried_members(jobq__store *store, jobq_slice home, jobq_slic
     int rc;
 
     jobq__txn_init(&txn, store, home);
-    if (jobq__flow_summary_get(&txn, id, &summary))
-        while (jobq__flow_next_queue(&summary.queues, &queue) &&
-               (queue = jobq__txn_copy(&txn, queue)).p)
+    if (jobq__flow_summary_get(&txn, id, &summary)) {
+        while (jobq__flow_next_queue(&summary.queues, &queue)) {
+            queue = jobq__txn_copy(&txn, queue);
+            if (!queue.p)
+                break;
             jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);
+        }
+    }
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
@@ -94,7 +99,9 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
     event.to = jobq__slice_text(status.queue);
     if (status.state == JOBQ_FLOW_FAILED)
         rc = notice_retried_members(queue->store, event.to, id);
-    if (rc < 0 || (rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event)) < 0)
+    if (rc >= 0)
+        rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event);
+    if (rc < 0)
         return jobq__count_if_failed(queue, rc);
     jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
     rc = jobq__flow_find(queue, id, &status);
@@ -114,21 +121,22 @@ typedef struct {
     bool skips_members;                 /* only callbacks can be retried in a stopped flow */
     int64_t affected;
     bool has_pending_undos; /* a job was not deleted for that reason */
-} dead_walk;
+} dead_job_iterator;
 
-/* Returns 1 if another page follows, 0 or an error code. */
-static int update_page(dead_walk *walk, jobq__txn *txn)
+/* Retries or deletes the next page of the jobs that the flow has recorded as dead. Returns 1 if
+ * another page follows, 0 or an error code. */
+static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
 {
-    const jobq_slice prefix = jobq__member_dead_key(txn, walk->id, jobq__slice(NULL, 0));
+    const jobq_slice prefix = jobq__member_dead_key(txn, iterator->id, jobq__slice(NULL, 0));
     jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
-    jobq_update_params update = walk->update;
+    jobq_update_params update = iterator->update;
     jobq_slice ids[DEAD_PAGE];
     int results[DEAD_PAGE] = {0};
     int rc;
 
-    if (walk->last_id[0]) /* with the NUL, the range begins just after that job */
-        range.from =
-            jobq__member_dead_key(txn, walk->id, jobq__slice(walk->last_id, sizeof(walk->last_id)));
+    if (iterator->last_id[0]) /* with the NUL, the range begins just after that job */
+        range.from = jobq__member_dead_key(
+            txn, iterator->id, jobq__slice(iterator->last_id, sizeof(iterator->last_id)));
     jobq__txn_prefetch_range(txn, &range);
     rc = jobq__txn_fetch(txn);
     if (rc < 0 || range.count == 0)
@@ -137,35 +145,37 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
         const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,
                                           range.items[i].key.n - prefix.n);
 
-        jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
+        jobq__format(iterator->last_id, sizeof(iterator->last_id), "%.*s", (int)id.n,
+                     (const char *)id.p);
         if (update.action == JOBQ_UPDATE_RETRY && range.items[i].value.n > 0)
             continue; /* it was cancelled */
-        if (jobq__member_index(walk->id, id) >=
-            (walk->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
+        if (jobq__member_index(iterator->id, id) >=
+            (iterator->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
             ids[update.count++] = id;
     }
     update.ids = ids;
     update.results = results;
-    rc = walk->update_page ? walk->update_page(walk->context, &update)
-                           : jobq__store_update_jobs(walk->store, &update);
+    rc = iterator->update_page ? iterator->update_page(iterator->context, &update)
+                               : jobq__store_update_jobs(iterator->store, &update);
     if (rc < 0)
         return rc;
+
     for (size_t i = 0; i < update.count; i++) {
-        walk->affected += results[i] == 0;
-        walk->has_pending_undos |= results[i] == JOBQ_EINCOMPLETE;
+        iterator->affected += results[i] == 0;
+        iterator->has_pending_undos |= results[i] == JOBQ_EINCOMPLETE;
     }
     return range.more;
 }
 
-static int update_all_pages(dead_walk *walk)
+static int update_all_pages(dead_job_iterator *iterator)
 {
     int rc;
 
     do {
         jobq__txn txn;
 
-        jobq__txn_init(&txn, walk->store, walk->home);
-        rc = update_page(walk, &txn);
+        jobq__txn_init(&txn, iterator->store, iterator->home);
+        rc = update_page(iterator, &txn);
         jobq__txn_free(&txn);
     } while (rc > 0);
     return rc;
@@ -173,23 +183,23 @@ static int update_all_pages(dead_walk *walk)
 
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
 {
-    dead_walk walk = {.store = store, .id = id, .home = home};
+    dead_job_iterator iterator = {.store = store, .id = id, .home = home};
 
-    walk.update.action = JOBQ_UPDATE_RETRY;
-    return update_all_pages(&walk);
+    iterator.update.action = JOBQ_UPDATE_RETRY;
+    return update_all_pages(&iterator);
 }
 
 /* The journals of the members' queues report the changes to the flow. */
-static void catch_up_queues(const dead_walk *walk)
+static void catch_up_queues(const dead_job_iterator *iterator)
 {
     jobq__flow_summary summary;
     jobq_slice queue;
     jobq__txn txn;
 
-    jobq__txn_init(&txn, walk->store, walk->home);
-    if (jobq__flow_summary_get(&txn, walk->id, &summary))
+    jobq__txn_init(&txn, iterator->store, iterator->home);
+    if (jobq__flow_summary_get(&txn, iterator->id, &summary))
         while (jobq__flow_next_queue(&summary.queues, &queue))
-            jobq__coordinator_catch_up(walk->store, queue, JOBQ__CATCH_UP_MS);
+            jobq__coordinator_catch_up(iterator->store, queue, JOBQ__CATCH_UP_MS);
     jobq__txn_free(&txn);
     jobq__error_clear();
 }
@@ -209,15 +219,18 @@ static void expire_flow(jobq__txn *txn, void *user_data)
 }
 
 /* Returns 1, 0 if the flow cannot be deleted, or an error code. A discarded flow has to stay. */
-static int delete_flow(dead_walk *walk, const jobq_flow_status *status)
+static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *status)
 {
     int rc = 0;
 
-    if (status->finished_at_ms == 0 || status->kind == JOBQ_FLOW_UNKNOWN || walk->has_pending_undos)
+    if (status->finished_at_ms == 0 || status->kind == JOBQ_FLOW_UNKNOWN ||
+        iterator->has_pending_undos)
         return 0;
-    if (!walk->update.dry_run &&
-        (rc = jobq__txn_run(walk->store, walk->home, expire_flow, &walk->id)) == 0)
-        jobq__coordinator_catch_up(walk->store, walk->home, JOBQ__CATCH_UP_MS);
+    if (!iterator->update.dry_run) {
+        rc = jobq__txn_run(iterator->store, iterator->home, expire_flow, &iterator->id);
+        if (rc == 0)
+            jobq__coordinator_catch_up(iterator->store, iterator->home, JOBQ__CATCH_UP_MS);
+    }
     return rc < 0 ? rc : 1;
 }
 
@@ -225,27 +238,35 @@ int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params u
                           jobq__page_updater updater, void *context)
 {
     jobq_flow_status status = {0};
-    dead_walk walk = {.store = queue->store,
-                      .id = id,
-                      .update = update,
-                      .update_page = updater,
-                      .context = context};
+    dead_job_iterator iterator = {.store = queue->store,
+                                  .id = id,
+                                  .update = update,
+                                  .update_page = updater,
+                                  .context = context};
     int rc = jobq__flow_find(queue, id, &status);
 
     if (rc == JOBQ_ENOTFOUND)
         jobq__error_clear();
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
-    walk.home = jobq__slice_text(status.queue);
-    walk.skips_members =
+
+    iterator.home = jobq__slice_text(status.queue);
+    iterator.skips_members =
         update.action == JOBQ_UPDATE_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
-    walk.update.states &= JOBQ_STATE_BIT(JOBQ_DEAD);
-    if (walk.update.states && (rc = update_all_pages(&walk)) < 0)
-        return jobq__count_if_failed(queue, rc);
-    if (walk.affected > 0 && !update.dry_run)
-        catch_up_queues(&walk);
-    if (update.states & JOBQ_STATE_BIT(JOBQ_DONE) && (rc = delete_flow(&walk, &status)) < 0)
-        return jobq__count_if_failed(queue, rc);
-    return walk.affected > 0 ? walk.affected : rc;
+    iterator.update.states &= JOBQ_STATE_BIT(JOBQ_DEAD);
+    if (iterator.update.states) {
+        rc = update_all_pages(&iterator);
+        if (rc < 0)
+            return jobq__count_if_failed(queue, rc);
+    }
+    if (iterator.affected > 0 && !update.dry_run)
+        catch_up_queues(&iterator);
+    if (update.states & JOBQ_STATE_BIT(JOBQ_DONE)) {
+        rc = delete_flow(&iterator, &status);
+        if (rc < 0)
+            return jobq__count_if_failed(queue, rc);
+    }
+    /* A deleted flow without dead jobs counts as one. */
+    return iterator.affected > 0 ? iterator.affected : rc;
 }

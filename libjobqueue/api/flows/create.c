@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates flows. A flow is stored in chunks, each of which is one commit in its home queue (the
- * queue of its first member). The first chunk includes the flow's summary, and the last one seals
- * the flow. These commits only add keys, jobs and journal messages. They need no claim (the lock of
- * the coordinator), so a web request never waits for a worker. The exception is the first chunk of
- * a flow with the option `id`, which must find that id unused.
+ * Creates flows: chains, batches and graphs of jobs, which are their "members". The caller uses
+ * jobq_flow_new, jobq_flow_add for each member, and jobq_flow_commit.
  *
- * A flow is a chain, batch or graph of jobs, which are its "members". The coordinator is the code
- * that advances flows, normally in a worker.
+ * A flow can be large, so it is stored in chunks. Each is one commit in its "home" queue, the queue
+ * of its first member. The first chunk includes the summary (the flow's state and counters), and
+ * the last one "seals" the flow, that is, marks it as complete. A batch is stored while members are
+ * added. A chain or graph stays in memory until the end, so that it can be validated first.
  *
- * Through a view (view.c), all chunks are part of the application's transaction. No round can see
- * them yet, so the members for other queues are pushed directly instead of being forwarded.
+ * A commit changes only one queue. Members for other queues are stored as events, which are
+ * forwarded by the next "round" of the coordinator, the code that advances flows.
+ *
+ * The commits only add data, so they do not need the coordinator's lock (the "claim"), and a web
+ * request never waits for a worker. The exception is the first chunk of a flow with the option
+ * `id`, its "alias", which must be unique.
+ *
+ * A "view" is a handle that writes within the application's transaction (queue->parent is set). No
+ * round can see its chunks yet, so it pushes the members for other queues directly.
  */
 #include "api/flows/create.h"
 
@@ -75,50 +81,58 @@ struct jobq_flow {
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
-static int check_options(const jobq_message *m)
+static const char *find_forbidden_option(const jobq_message *message)
 {
-    const jobq__settings *s = &m->options->s;
-    const char *option = s->id ? "id" : s->unique ? "unique" : m->has_guard ? "guard" : NULL;
+    if (message->options->s.id)
+        return "id";
+    if (message->options->s.unique)
+        return "unique";
+    return message->has_guard ? "guard" : NULL;
+}
+
+static int check_options(const jobq_message *message)
+{
+    const char *option = find_forbidden_option(message);
     char name[JOBQ__OPTION_NAME_SIZE];
 
     if (option)
         return jobq__error_invalid(option, "option \"%s\" cannot be used for a job in a flow",
                                    option);
-    if (s->on_expire != JOBQ__ON_EXPIRE_DROP)
+    if (message->options->s.on_expire != JOBQ__ON_EXPIRE_DROP)
         return 0;
-    jobq__conf_format_merged_name(m->options, "on_expire", name, sizeof(name));
+    jobq__conf_format_merged_name(message->options, "on_expire", name, sizeof(name));
     return jobq__error_invalid(name, "option \"%s\" must be \"dead\" for a job in a flow", name);
 }
 
-int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *default_queue,
+int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push)
 {
     /* A job that the store would reject must be refused now, and not in a later round. */
     const int64_t max_body = (int64_t)jobq__store_driver(store)->max_body;
-    int rc = check_options(m);
+    int rc = check_options(message);
 
     if (rc == 0) {
         jobq__has_pushed = true;
-        m->flow = link;
-        rc = jobq__message_prepare(m, default_queue,
+        message->flow = link;
+        rc = jobq__message_prepare(message, default_queue,
                                    max_payload < max_body ? max_payload : max_body, push);
     }
-    m->flow = (jobq__flow_link){0};
-    m->inherited = (jobq__inherited_tags){0};
+    message->flow = (jobq__flow_link){0};
+    message->inherited = (jobq__inherited_tags){0};
     if (rc < 0)
         return rc;
-    jobq__member_id(link.id, index, push->queue, m->id);
+    jobq__member_id(link.id, index, push->queue, message->id);
     push->journaled = true;
     return 0;
 }
 
-static int prepare_job(jobq_flow *flow, jobq_message *m, const char *key, int64_t index,
+static int prepare_job(jobq_flow *flow, jobq_message *message, const char *key, int64_t index,
                        jobq_push *push)
 {
     const jobq__flow_link link = {jobq__slice_text(flow->id), jobq__slice_text(flow->home),
                                   jobq__slice_text(key)};
 
-    return jobq__member_prepare(flow->queue->store, m, jobq_queue_default(flow->queue),
+    return jobq__member_prepare(flow->queue->store, message, jobq_queue_default(flow->queue),
                                 flow->queue->conf->s.max_payload, link, index, push);
 }
 
@@ -166,6 +180,8 @@ static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
 
 /* ---- the option `id` ------------------------------------------------------------------------- */
 
+/* Handles an alias that already belongs to the flow `owner`. With the option `idempotent`, the
+ * caller gets that flow's id and nothing is stored. Otherwise the transaction fails. */
 static void report_repetition(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
 {
     /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
@@ -198,9 +214,10 @@ static void check_alias(jobq_flow *flow, jobq__txn *txn)
                                        "cannot create a flow with the id \"%s\": the record of "
                                        "that id is damaged or was written by a later version",
                                        flow->alias));
-    if (state != JOBQ__RECORD_READABLE || !jobq__flow_exists(txn, owner) ||
-        (jobq__flow_summary_get(txn, owner, &summary) &&
-         jobq__flow_is_expired(&summary, txn->now_ms)))
+    if (state != JOBQ__RECORD_READABLE || !jobq__flow_exists(txn, owner))
+        return;
+    if (jobq__flow_summary_get(txn, owner, &summary) &&
+        jobq__flow_is_expired(&summary, txn->now_ms))
         return;
     report_repetition(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
 }
@@ -365,6 +382,7 @@ static int commit_chunk(jobq_flow *flow)
         rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
     if (flow->is_repeated)
         return 0;
+
     flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)
         return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
@@ -450,7 +468,8 @@ static void start_member(jobq_flow *flow, jobq_slice encoded)
     jobq_push push;
 
     jobq__decode_push(&in, &push);
-    if (in.failed || !(used = use_queue(flow, push.queue)))
+    used = in.failed ? NULL : use_queue(flow, push.queue);
+    if (!used)
         return; /* the transaction is out of memory, so its commit fails */
     used->in_chunk++;
     flow->chunk_jobs++;
@@ -477,14 +496,21 @@ static int store_graph(jobq_flow *flow)
     int rc = jobq__graph_link(graph);
 
     for (size_t i = 0; i < graph->count; i++)
-        narrow_shared_tags(flow, graph->members[i].tags, i == 0);
+        narrow_shared_tags(flow, graph->members[i].tags, /* is_first */ i == 0);
     begin_chunk(flow);
-    for (size_t i = 0; i < graph->count && rc == 0; i++)
-        if ((rc = make_room(flow)) == 0)
+    for (size_t i = 0; i < graph->count && rc == 0; i++) {
+        rc = make_room(flow);
+        if (rc == 0)
             flow->chunk_bytes += jobq__graph_store_member(graph, i, &flow->txn, flow->summary.id);
-    for (size_t i = 0; i < graph->count && rc == 0; i++)
-        if (graph->members[i].dependency_count == 0 && (rc = make_room(flow)) == 0)
-            start_member(flow, graph->members[i].push);
+    }
+
+    for (size_t i = 0; i < graph->count && rc == 0; i++) {
+        if (graph->members[i].dependency_count == 0) {
+            rc = make_room(flow);
+            if (rc == 0)
+                start_member(flow, graph->members[i].push);
+        }
+    }
     return rc;
 }
 
@@ -503,6 +529,7 @@ int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
                                             "JOBQ_SCOPE_FLOW or NULL, and flow_out");
     if (conf && conf->s.idempotent && !conf->s.id)
         return jobq__error_invalid("idempotent", "option \"idempotent\" requires \"id\"");
+
     flow = jobq__zalloc(sizeof(*flow));
     if (!flow)
         return jobq__error_nomem();
@@ -562,6 +589,7 @@ void jobq_flow_track_members(jobq_flow *flow)
         flow->tracks_members = true;
 }
 
+/* Keeps a description of the member, which jobq_flow_next_stored returns once it is stored. */
 static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_count)
 {
     const bool waits =
@@ -569,7 +597,9 @@ static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_cou
     const jobq_state own_state = push->delay_ms > 0 || push->at_ms > 0 ? JOBQ_DELAYED : JOBQ_READY;
     tracked_member *member = jobq__zalloc(sizeof(*member));
 
-    if (!member || !(member->info = jobq__info_from_push(push, waits ? JOBQ_BLOCKED : own_state))) {
+    if (member)
+        member->info = jobq__info_from_push(push, waits ? JOBQ_BLOCKED : own_state);
+    if (!member || !member->info) {
         jobq__free(member);
         flow->is_closed = true; /* the member was added, but is not counted */
         return jobq__error_nomem();
@@ -611,6 +641,7 @@ static int choose_home(jobq_flow *flow, const char *queue, const char *name)
         memcpy(flow->id, flow->given_id, sizeof(flow->id));
     else
         return jobq__error_invalid("id", "the flow's id was not made for the queue \"%s\"", queue);
+
     flow->summary.id = jobq__slice_text(flow->id);
     begin_chunk(flow);
     if (flow->alias[0]) /* a repetition then succeeds even if the queue is full */
@@ -630,7 +661,7 @@ static int add_to_batch(jobq_flow *flow, const jobq_push *push, jobq_slice tags)
     return flow->txn.error;
 }
 
-int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char *const *after,
+int jobq_flow_add(jobq_flow *flow, jobq_message *message, const char *key, const char *const *after,
                   size_t after_count)
 {
     char tags[JOBQ__TAG_LIST_SIZE];
@@ -638,31 +669,35 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
     int rc;
 
     jobq__error_clear();
-    if (!m)
+    if (!message)
         return jobq__error_set(JOBQ_EINVAL, "message must not be NULL");
     rc = check_open(flow);
     if (rc < 0)
         return rc;
+
     rc = check_member(flow, key, after, after_count);
     if (rc < 0)
         return rc;
     if (flow->summary.created == 0)
-        rc = choose_home(flow, jobq_message_queue(m, flow->queue), jobq__buf_text(&m->name));
+        rc = choose_home(flow, jobq_message_queue(message, flow->queue),
+                         jobq__buf_text(&message->name));
     if (rc < 0)
         return rc;
-    rc = prepare_job(flow, m, key, flow->summary.created, &push);
+
+    rc = prepare_job(flow, message, key, flow->summary.created, &push);
     if (rc < 0)
         return rc;
     if (!use_queue(flow, push.queue))
         return JOBQ_ELIMIT;
     if (flow->summary.kind == JOBQ_FLOW_BATCH)
-        rc = add_to_batch(flow, &push, jobq__message_tags(m, tags));
+        rc = add_to_batch(flow, &push, jobq__message_tags(message, tags));
     else
-        rc = jobq__graph_add(&flow->graph, &push, jobq__message_tags(m, tags), key, after,
+        rc = jobq__graph_add(&flow->graph, &push, jobq__message_tags(message, tags), key, after,
                              after_count);
     if (rc == 0 && flow->tracks_members && !flow->is_dry_run)
         rc = track_member(flow, &push, after_count);
-    flow->summary.created += rc == 0;
+    if (rc == 0)
+        flow->summary.created++;
     return rc;
 }
 
@@ -689,8 +724,8 @@ const char *jobq_flow_id(const jobq_flow *flow)
     return flow && flow->id[0] ? flow->id : NULL;
 }
 
-/* If this fails, a timer abandons the flow after an hour. If a commit whose reply was lost has
- * sealed the flow, the event is ignored. */
+/* Stops a flow that was stored only in part. If this fails, a timer does it after an hour. If a
+ * commit whose reply was lost has sealed the flow, the event is ignored. */
 static void abandon(jobq_flow *flow)
 {
     const jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_ABANDON,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a message into a job of a flow, for the flow's creator and for members that add members.
+ * Turns a message (a job to be pushed) into a member of a flow, that is, of a chain, batch or
+ * graph. This serves the flow's creator, and running members that add further ones.
  */
 #ifndef JOBQ_API_FLOWS_CREATE_H
 #define JOBQ_API_FLOWS_CREATE_H
@@ -10,12 +11,12 @@
 #include "core/client/message.h"
 
 /* Validates and encodes a member or callback like jobq__message_prepare. `push` borrows from the
- * message. Its id is that of `index`.
- * This clears m->inherited, which the caller may have set. */
-int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *default_queue,
+ * message. The job's id is derived from the flow's id and `index`. This clears message->inherited,
+ * which the caller may have set. */
+int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push);
 /* Copies the job's W3C trace context, so that all members of a flow belong to one trace. It is left
  * out if the message's context has no room for it. */
-void jobq__member_inherit_trace(const jobq_job *job, jobq_message *m);
+void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message);
 
 #endif

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the flows that need attention: those that are stalled, unreadable or overdue for deletion.
- * The cost depends on the number of queues, and not on the number of flows or members.
+ * Finds the flows (chains, batches and graphs) that need attention, for "jobqueue doctor": those
+ * that are stalled, unreadable or overdue for deletion.
  *
- * A flow is a chain, batch or graph of jobs, which are its "members".
+ * A flow advances when a worker processes the journals (event logs) of its queues, in a "round". An
+ * unfinished flow that has not changed for IDLE_MS is stalled if such work waits in a queue without
+ * a worker, or if its queues have neither jobs nor such work. Only the queues are examined, so the
+ * cost does not depend on the number of jobs.
  */
 #include <stdarg.h>
 
@@ -20,8 +23,10 @@ enum { MAX_FLOWS = 500, MAX_TIMERS = 100, IDLE_MS = 60000, SOON_MS = 1000, PRUNE
 typedef struct queue_state {
     struct queue_state *next;
     jobq_slice name;
-    bool is_served, has_jobs, has_entries;
-    bool is_due; /* a timer or an undelivered message needs a round */
+    bool is_served;   /* it has a live worker */
+    bool has_jobs;    /* waiting or reserved ones */
+    bool has_entries; /* in its journal */
+    bool is_due;      /* a timer or an undelivered message needs a round */
 } queue_state;
 
 /* The check of one home queue. */
@@ -112,11 +117,14 @@ static const queue_state *read_queue(health_check *check, jobq_slice name)
         state = state->next;
     if (state || txn->error)
         return state;
+
     counts = probe_jobs(txn, name);
     if (!txn->error)
         jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &read));
-    if (txn->error || !(state = jobq__txn_alloc(txn, sizeof(*state))))
+    state = txn->error ? NULL : jobq__txn_alloc(txn, sizeof(*state));
+    if (!state)
         return NULL;
+
     *state = (queue_state){
         .next = check->queues,
         .name = name,
@@ -124,7 +132,8 @@ static const queue_state *read_queue(health_check *check, jobq_slice name)
         .has_jobs = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
         .has_entries = read.entry_count > 0,
         .is_due = read.wake_at_ms > 0 && read.wake_at_ms <= read.now_ms + SOON_MS};
-    return check->queues = state;
+    check->queues = state;
+    return state;
 }
 
 /* Returns whether the flow is stalled. *waits_for_out is then the queue that needs a worker, or
@@ -148,7 +157,12 @@ static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
         has_jobs |= state->has_jobs;
         needs_round |= state->has_entries || state->is_due;
     } while (jobq__flow_next_queue(&names, &name));
-    return !has_jobs && (waits_for_out->p || (!needs_round && summary->is_sealed));
+    if (has_jobs)
+        return false;
+    if (waits_for_out->p)
+        return true;
+    /* A flow that is not sealed is still receiving members from its creator. */
+    return !needs_round && summary->is_sealed;
 }
 
 typedef struct {
@@ -165,17 +179,17 @@ static void report_unchanged(health_check *check, const suspect *suspects, size_
     jobq__txn_init(&again, check->txn.store, check->txn.queue);
     for (size_t i = 0; i < count; i++)
         jobq__txn_prefetch(&again, jobq__flow_summary_key(&again, suspects[i].id));
-    for (const suspect *s = suspects; s < suspects + count; s++) {
-        if (!jobq__flow_summary_get(&again, s->id, &summary) ||
-            summary.changed_at_ms != s->changed_at_ms)
+    for (const suspect *flow = suspects; flow < suspects + count; flow++) {
+        if (!jobq__flow_summary_get(&again, flow->id, &summary) ||
+            summary.changed_at_ms != flow->changed_at_ms)
             continue;
-        if (s->waits_for.p)
-            report(check, JOBQ_FINDING_PROBLEM, s->id,
+        if (flow->waits_for.p)
+            report(check, JOBQ_FINDING_PROBLEM, flow->id,
                    "start a worker for that queue, or cancel the flow",
                    "is stalled: queue \"%.*s\" has changes to process and no live worker",
-                   (int)s->waits_for.n, (const char *)s->waits_for.p);
+                   (int)flow->waits_for.n, (const char *)flow->waits_for.p);
         else
-            report(check, JOBQ_FINDING_PROBLEM, s->id,
+            report(check, JOBQ_FINDING_PROBLEM, flow->id,
                    "the store may have lost writes; list the members with \"jobqueue jobs ID\", "
                    "and cancel the flow",
                    "is stalled: it is unfinished, but its queues have no jobs");
@@ -195,13 +209,17 @@ static void check_unfinished(health_check *check)
         jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, page.items[i].key));
     for (size_t i = 0; suspects && i < page.count; i++) {
         const jobq_slice id = page.items[i].key;
-        jobq__flow_summary s;
+        jobq__flow_summary summary;
         jobq_slice waits_for;
 
-        if (jobq__flow_summary_get(txn, id, &s)) {
-            if (txn->now_ms - (s.changed_at_ms ? s.changed_at_ms : s.created_at_ms) > IDLE_MS &&
-                s.finished_at_ms == 0 && is_stalled(check, &s, &waits_for))
-                suspects[count++] = (suspect){id, waits_for, s.changed_at_ms};
+        if (jobq__flow_summary_get(txn, id, &summary)) {
+            const int64_t active_at_ms =
+                summary.changed_at_ms ? summary.changed_at_ms : summary.created_at_ms;
+            const bool is_idle =
+                summary.finished_at_ms == 0 && txn->now_ms - active_at_ms > IDLE_MS;
+
+            if (is_idle && is_stalled(check, &summary, &waits_for))
+                suspects[count++] = (suspect){id, waits_for, summary.changed_at_ms};
         } else if (jobq__flow_exists(txn, id)) {
             report(check, JOBQ_FINDING_PROBLEM, id, "upgrade, or cancel the flow",
                    "is damaged or was written by a later version");

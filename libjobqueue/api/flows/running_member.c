@@ -40,6 +40,7 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     rc = jobq__job_acquire_store(job, &access);
     if (rc < 0)
         return rc;
+
     jobq__txn_init(&txn, access.store, job->header.flow.home);
     rc = jobq__flow_read_result(&txn, job->header.flow.id, key, index_of(job), &job->scratch,
                                 result_out);
@@ -52,29 +53,32 @@ static bool is_named(const jobq__pair *pair, const char *key)
     return jobq__slice_equal(pair->key, jobq__slice_text(key));
 }
 
-void jobq__member_inherit_trace(const jobq_job *job, jobq_message *m)
+void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message)
 {
-    for (size_t i = 0; i < m->context_count; i++)
-        if (is_named(&m->context[i], "traceparent"))
+    for (size_t i = 0; i < message->context_count; i++)
+        if (is_named(&message->context[i], "traceparent"))
             return;
     for (size_t i = 0; i < job->header.context_count; i++) {
         const jobq__pair *pair = &job->header.context[i];
 
         if (is_named(pair, "traceparent") || is_named(pair, "tracestate"))
-            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+            jobq_message_add_context(message, pair->key.p, pair->key.n, pair->value.p,
+                                     pair->value.n);
     }
     jobq__error_clear();
 }
 
-/* Adding the entry fails if the member has it already, or has no room for it. */
-static int set_origin(const jobq_job *job, jobq_message *m)
+/* Records in the new member's context that it derives from this job, so that erasing a person's
+ * jobs finds it (core/job/origin.h). It is no error if the member has an origin already, or no room
+ * for one. */
+static int set_origin(const jobq_job *job, jobq_message *message)
 {
     jobq__buf origin = {0};
     int rc = JOBQ_ENOMEM;
 
     jobq__origin_write(&origin, jobq__slice_text(job->id), &job->header, job->body);
     if (!origin.failed)
-        rc = jobq_message_add_context(m, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
+        rc = jobq_message_add_context(message, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
                                       origin.p, origin.n);
     jobq__buf_free(&origin);
     jobq__error_clear();
@@ -82,28 +86,29 @@ static int set_origin(const jobq_job *job, jobq_message *m)
 }
 
 /* The flow assigns the member's index and id later. */
-static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *m,
+static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *message,
                          jobq_push *push)
 {
     const jobq__flow_link link = {.id = job->header.flow.id, .home = job->header.flow.home};
     int rc;
 
-    if (!m)
+    if (!message)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
-    jobq__member_inherit_trace(job, m);
-    rc = set_origin(job, m);
+    jobq__member_inherit_trace(job, message);
+    rc = set_origin(job, message);
     if (rc < 0)
         return rc;
-    m->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
-    rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
-    m->id[0] = '\0';
+    message->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
+    rc = jobq__member_prepare(store, message, job->queue.p, job->max_result, link, /* index */ 0,
+                              push);
+    message->id[0] = '\0';
     return rc;
 }
 
 /* Sends the members from *position on, as far as they fit into one message. They go through the
  * journal of the job's own queue, so that the flow learns of them before the job's end. */
-static int send_added(const jobq_job *job, jobq__store *store, jobq_message *const *m, size_t n,
-                      size_t *position)
+static int send_added(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
+                      size_t n, size_t *position)
 {
     jobq__flow_event event = {
         .type = JOBQ__FLOW_EVENT_ADD, .to = job->header.flow.home, .flow = job->header.flow.id};
@@ -115,7 +120,7 @@ static int send_added(const jobq_job *job, jobq__store *store, jobq_message *con
     for (; *position < n && !jobq__event_list_is_full(&list) && !txn.error; ++*position) {
         jobq_push push = {0};
 
-        jobq__txn_fail(&txn, prepare_added(job, store, m[*position], &push));
+        jobq__txn_fail(&txn, prepare_added(job, store, messages[*position], &push));
         jobq__encode_push(jobq__txn_encoder(&txn), &push);
         event.data = jobq__txn_encoded(&txn);
         jobq__flow_event_encode(&list.events, &event);
@@ -128,10 +133,10 @@ static int send_added(const jobq_job *job, jobq__store *store, jobq_message *con
     return rc;
 }
 
-static int check_can_add(const jobq_job *job, jobq_message *const *m, size_t n)
+static int check_can_add(const jobq_job *job, jobq_message *const *messages, size_t n)
 {
     jobq__error_clear();
-    if (!job || (n > 0 && !m))
+    if (!job || (n > 0 && !messages))
         return jobq__error_set(JOBQ_EINVAL, "job and messages must not be NULL");
     if (index_of(job) < 0 || index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX)
         return jobq__error_set(
@@ -139,35 +144,37 @@ static int check_can_add(const jobq_job *job, jobq_message *const *m, size_t n)
     return 0;
 }
 
-static int add_members(const jobq_job *job, jobq__store *store, jobq_message *const *m, size_t n)
+/* Validates all messages before it sends any, so that an invalid one adds nothing. */
+static int add_members(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
+                       size_t n)
 {
     jobq_push push;
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = prepare_added(job, store, m[i], &push);
+        rc = prepare_added(job, store, messages[i], &push);
     for (size_t position = 0; position < n && rc == 0;)
-        rc = send_added(job, store, m, n, &position);
+        rc = send_added(job, store, messages, n, &position);
     return rc;
 }
 
-int jobq_job_add_members(jobq_job *job, jobq_message *const *m, size_t n)
+int jobq_job_add_members(jobq_job *job, jobq_message *const *messages, size_t n)
 {
     jobq__job_store_access access = {0};
-    int rc = check_can_add(job, m, n);
+    int rc = check_can_add(job, messages, n);
 
     if (rc < 0)
         return rc;
     rc = jobq__job_acquire_store(job, &access);
     if (rc < 0)
         return rc;
-    rc = add_members(job, access.store, m, n);
+    rc = add_members(job, access.store, messages, n);
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
-int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m, size_t n)
+int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *messages, size_t n)
 {
-    const int rc = check_can_add(job, m, n);
+    const int rc = check_can_add(job, messages, n);
 
-    return rc < 0 ? rc : add_members(job, view->store, m, n);
+    return rc < 0 ? rc : add_members(job, view->store, messages, n);
 }

@@ -42,28 +42,29 @@ static void copy_string(char *out, size_t size, jobq_slice from)
 
 static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice home)
 {
-    jobq_flow_status s = {.kind = (jobq_flow_kind)summary->kind,
-                          .state = (jobq_flow_state)summary->state,
-                          .total = summary->created + summary->added,
-                          .done = summary->done,
-                          .failed = summary->failed,
-                          .dead = summary->dead - summary->cancelled,
-                          .created_at_ms = summary->created_at_ms,
-                          .finished_at_ms = summary->finished_at_ms};
+    jobq_flow_status status = {.kind = (jobq_flow_kind)summary->kind,
+                               .state = (jobq_flow_state)summary->state,
+                               .total = summary->created + summary->added,
+                               .done = summary->done,
+                               .failed = summary->failed,
+                               .dead = summary->dead - summary->cancelled,
+                               .created_at_ms = summary->created_at_ms,
+                               .finished_at_ms = summary->finished_at_ms};
 
-    copy_string(s.id, sizeof(s.id), summary->id);
-    copy_string(s.queue, sizeof(s.queue), home);
-    copy_string(s.name, sizeof(s.name), summary->name);
-    copy_string(s.parent_id, sizeof(s.parent_id), summary->parent);
+    copy_string(status.id, sizeof(status.id), summary->id);
+    copy_string(status.queue, sizeof(status.queue), home);
+    copy_string(status.name, sizeof(status.name), summary->name);
+    copy_string(status.parent_id, sizeof(status.parent_id), summary->parent);
     if (summary->has_failure) {
-        copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failure.job_id);
-        copy_string(s.failed_key, sizeof(s.failed_key), summary->failure.key);
-        copy_string(s.failed_name, sizeof(s.failed_name), summary->failure.name);
-        copy_string(s.failed_error, sizeof(s.failed_error), summary->failure.error);
+        copy_string(status.failed_job_id, sizeof(status.failed_job_id), summary->failure.job_id);
+        copy_string(status.failed_key, sizeof(status.failed_key), summary->failure.key);
+        copy_string(status.failed_name, sizeof(status.failed_name), summary->failure.name);
+        copy_string(status.failed_error, sizeof(status.failed_error), summary->failure.error);
     }
-    s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started + summary->skipped;
-    s.pending = s.total - s.done - s.failed - s.skipped;
-    return s;
+    status.skipped =
+        status.state == JOBQ_FLOW_RUNNING ? 0 : status.total - summary->started + summary->skipped;
+    status.pending = status.total - status.done - status.failed - status.skipped;
+    return status;
 }
 
 /* `value` is the stored summary. */
@@ -119,9 +120,10 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
     int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
 
     rc = rc < 0 ? rc : jobq__flow_not_found(id);
-    for (const jobq_record *r = queues.first; r && rc == JOBQ_ENOTFOUND; r = r->next)
-        if (jobq__flow_may_be_in(id, r->queue))
-            rc = read_status(store, r->queue, id, out);
+    for (const jobq_record *listed = queues.first; listed && rc == JOBQ_ENOTFOUND;
+         listed = listed->next)
+        if (jobq__flow_may_be_in(id, listed->queue))
+            rc = read_status(store, listed->queue, id, out);
     jobq__batch_free(&queues);
     return rc;
 }
@@ -166,7 +168,8 @@ static void insert_sorted(flow_list *list, const jobq_flow_status *status)
         i--;
     if (i == list->limit)
         return;
-    list->count += list->count < list->limit;
+    if (list->count < list->limit)
+        list->count++;
     memmove(&list->items[i + 1], &list->items[i], (list->count - i - 1) * sizeof(*status));
     list->items[i] = *status;
 }
@@ -219,12 +222,16 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
     if (after && !jobq_id_is_flow(after, strlen(after)))
         return jobq__error_invalid("after", "after must be the id of a flow, got \"%.128s\"",
                                    after);
-    if (name && (rc = jobq__check_queue(name, strlen(name))) < 0)
-        return rc;
+    if (name) {
+        rc = jobq__check_queue(name, strlen(name));
+        if (rc < 0)
+            return rc;
+    }
+
     rc = name ? list_queue(queue->store, jobq__slice_text(name), &list)
               : jobq__index_queues(queue->store, JOBQ__KEY_FLOW, &queues);
-    for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
-        rc = list_queue(queue->store, r->queue, &list);
+    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
+        rc = list_queue(queue->store, listed->queue, &list);
     jobq__batch_free(&queues);
     return rc < 0 ? jobq__count_if_failed(queue, rc) : (int)list.count;
 }
@@ -262,7 +269,7 @@ int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, int64_t ti
                          jobq_flow_status *status_out)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    jobq_flow_status s = {0};
+    jobq_flow_status status = {0};
     int rc;
 
     jobq__error_clear();
@@ -271,36 +278,40 @@ int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, int64_t ti
     if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
                                    (long long)timeout_ms);
-    rc = jobq__flow_find(queue, jobq__slice(id, n), &s);
-    rc = rc < 0 ? rc : poll_flow(queue->store, started_ms + timeout_ms, &s);
+    rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
+    rc = rc < 0 ? rc : poll_flow(queue->store, started_ms + timeout_ms, &status);
     if (rc == JOBQ_EPENDING) {
-        jobq__error_set_subject(rc, id, n, "flow \"%s\" did not finish within %.10g s", s.id,
+        jobq__error_set_subject(rc, id, n, "flow \"%s\" did not finish within %.10g s", status.id,
                                 (double)timeout_ms / 1000);
         return jobq__error_mark_retryable(/* native code */ 0);
     }
     if (rc < 0)
         return rc;
-    *status_out = s;
-    if (s.state == JOBQ_FLOW_DONE)
+
+    *status_out = status;
+    if (status.state == JOBQ_FLOW_DONE)
         return 0;
     return jobq__error_set_subject(
-        JOBQ_EDEAD, id, n, "flow \"%s\" %s%s: %lld done, %lld failed, %lld skipped", s.id,
-        s.state == JOBQ_FLOW_FAILED ? "" : "was ", jobq_flow_state_name(s.state), (long long)s.done,
-        (long long)s.failed, (long long)s.skipped);
+        JOBQ_EDEAD, id, n, "flow \"%s\" %s%s: %lld done, %lld failed, %lld skipped", status.id,
+        status.state == JOBQ_FLOW_FAILED ? "" : "was ", jobq_flow_state_name(status.state),
+        (long long)status.done, (long long)status.failed, (long long)status.skipped);
 }
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Whether `key` is the key of a member of a batch, written as the flow writes it. */
+/* Whether `key` names a member of a batch. Such a key is a position without leading zeros: "3" for
+ * an original member, or "#3" for one that was added later. */
 static bool is_batch_member(const jobq__flow_summary *summary, const char *key)
 {
     const bool is_added = key[0] == '#';
     const char *digits = key + is_added;
     int64_t position;
 
-    return summary->kind == JOBQ_FLOW_BATCH && jobq__str_int(digits, strlen(digits), &position) &&
-           digits[0] != '-' && (digits[0] != '0' || !digits[1]) &&
-           position < (is_added ? summary->added : summary->created);
+    if (summary->kind != JOBQ_FLOW_BATCH || !jobq__str_int(digits, strlen(digits), &position))
+        return false;
+    if (digits[0] == '-' || (digits[0] == '0' && digits[1]))
+        return false;
+    return position < (is_added ? summary->added : summary->created);
 }
 
 static int fail_result(int code, jobq_slice id, const char *key, const char *problem,
@@ -340,7 +351,7 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out)
 {
-    const bool is_step = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
+    const bool is_original_member = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
     jobq__flow_summary summary;
     jobq_slice value;
     char previous[24];
@@ -348,14 +359,14 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 
     if (key && strlen(key) > MAX_KEY_BYTES)
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
-    if (key || is_step) /* the summary and the result then need only one round trip */
+    if (key || is_original_member) /* the summary and the result then need only one round trip */
         jobq__txn_prefetch(txn,
                            jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
     rc = jobq__flow_load(txn, id, &summary);
     if (rc < 0)
         return rc;
-    if (!key) {
-        const int64_t position = (is_step ? reader : summary.created) - 1;
+    if (!key) { /* a member gets the previous member's result, and others get the last one's */
+        const int64_t position = (is_original_member ? reader : summary.created) - 1;
 
         if (summary.kind != JOBQ_FLOW_CHAIN || position < 0)
             return jobq__error_invalid("key", "the key of a member is required, except for the "

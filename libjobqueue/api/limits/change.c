@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates, sets and removes limits and pauses of jobs. A rule is their stored form (rules.h).
+ * Validates, sets and removes concurrency limits, rate limits, and pauses of selected jobs. Each is
+ * stored as a "rule" (rules.h). Its "subject" says which jobs of the queue it covers: a group, a
+ * prefix of groups, a job name, a tag or an argument.
+ *
+ * The limit of a single group has a key of its own. All other rules of a queue are in one sorted
+ * record, the "shared rules".
+ *
+ * A job is "admitted" when its limits let it become ready. A new limit revokes the admissions of
+ * jobs that are still ready, so that it also applies to them.
  */
 #include "api/limits/change.h"
 
@@ -26,7 +34,8 @@ typedef struct {
     /* The subject is absent for the queue's own limit. An empty rule removes the stored one. */
     jobq__shared_rule item;
     jobq_attribution attribution;
-    bool is_pause, is_throttle;
+    bool is_pause;
+    bool is_throttle;         /* a pause that a handler has requested with throttle() */
     int64_t ttl_ms;           /* of a pause that has an end */
     bool changed;             /* output: the store had a different rule */
     bool has_more_admissions; /* output: see jobq__limits_revoke_admissions */
@@ -85,6 +94,7 @@ static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__s
                                    "select either a group, a job name, a tag or an argument");
     if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
         return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
+
     out->kind = kind_of(jobs);
     out->subject = jobq__slice_text(subject_of(jobs));
     if (jobs.group && is_prefix(out->subject)) {
@@ -123,20 +133,21 @@ static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, c
 
 static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
 {
-    const jobq__settings *s = &options->s;
-    jobq__rule rule = {.concurrency = s->concurrency,
-                       .rate = s->rate,
-                       .per_ms = s->rate ? s->per_ms : 0,
-                       .weight = jobq__conf_is_set(options, weight) ? s->weight : 0};
+    const jobq__settings *settings = &options->s;
+    jobq__rule rule = {.concurrency = settings->concurrency,
+                       .rate = settings->rate,
+                       .per_ms = settings->rate ? settings->per_ms : 0,
+                       .weight = jobq__conf_is_set(options, weight) ? settings->weight : 0};
 
     /* An explicit false matters only for a group, where it overrides a shorter prefix. */
-    if (s->ordered || (group && jobq__conf_is_set(options, ordered)))
-        rule.ordered = s->ordered ? JOBQ__ORDERED_YES : JOBQ__ORDERED_NO;
+    if (settings->ordered || (group && jobq__conf_is_set(options, ordered)))
+        rule.ordered = settings->ordered ? JOBQ__ORDERED_YES : JOBQ__ORDERED_NO;
     return rule;
 }
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
+/* The order of the shared rules: limits before pauses, then by kind, then by subject. */
 static int compare_with_change(const jobq__shared_rule *item, const rule_change *change)
 {
     if ((item->rule.paused_until_ms > 0) != change->is_pause)
@@ -172,12 +183,18 @@ static jobq__rule make_rule(jobq__txn *txn, const rule_change *change, jobq__rul
     return rule;
 }
 
+static int max_rules(const rule_change *change)
+{
+    if (change->is_throttle) /* handlers must leave room for an operator's pauses */
+        return JOBQ__MAX_PAUSES / 2;
+    return change->is_pause ? JOBQ__MAX_PAUSES : JOBQ__MAX_SHARED_LIMITS;
+}
+
+/* Removes the subject's old rule from the sorted array, and inserts the new one unless it is empty.
+ * A throttle never shortens a pause. */
 static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
 {
-    /* Handlers must leave room for an operator's pauses. */
-    const int max = change->is_throttle ? JOBQ__MAX_PAUSES / 2
-                    : change->is_pause  ? JOBQ__MAX_PAUSES
-                                        : JOBQ__MAX_SHARED_LIMITS;
+    const int max = max_rules(change);
     jobq__shared_rule *at = rules->items, *end = at + rules->count, item = change->item;
     jobq__rule old = {0};
     int others = 0;
@@ -194,6 +211,7 @@ static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_ch
     }
     if (jobq__rule_is_empty(&item.rule))
         return 0;
+
     for (size_t i = 0; i < rules->count; i++)
         others += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
     if (others >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)

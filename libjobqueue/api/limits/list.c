@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lists limits together with how much of them is in use, and the pauses of jobs.
+ *
+ * Both are stored as "rules". The limit of a single group has a key of its own, and a queue's other
+ * rules are in one record, the "shared rules" (change.c). Pauses of whole queues and of workers are
+ * kept apart from these, and are read with jobq__store_control.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -183,6 +187,7 @@ static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses
     list = jobq__zalloc(sizeof(*list));
     if (!list)
         return jobq__error_nomem();
+
     list->has_pauses = pauses;
     rc = name ? add_queue(list, queue->store, jobq__slice(name, n))
               : add_all_queues(list, queue->store);

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The administrative operations of jobqueue/sys/admin.h. Each calls the public API and emits one
- * value. Their table is at the end. The PHP stubs and jobqueue/_admin.py document the methods.
+ * Implements the administrative methods of PHP's and Python's Queue (stats, pause, retry and so on)
+ * once for both languages (jobqueue/sys/admin.h).
+ *
+ * A binding looks up an operation in the table at the end of this file, converts its arguments as
+ * the table describes, and calls jobq_operation_run. The operation calls the public C API and
+ * writes ("emits") its result to a document (document.h), which the binding converts back. The PHP
+ * stubs and jobqueue/_admin.py document the methods.
  */
 #include <jobqueue/filter.h>
 #include <jobqueue/sys/array.h>
@@ -30,7 +35,7 @@ typedef struct {
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
     jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
     jobq_argument without_undo, worker, larger_than, note;
-} call;
+} operation_call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
 #define TEXT(argument) (argument).string, (argument).length
@@ -39,220 +44,228 @@ typedef struct {
 
 /* Each reply_* function emits the result of a library call, and returns 0 or its error code. */
 
-static int reply_count(call *c, int64_t rc)
+static int reply_count(operation_call *call, int64_t rc)
 {
     if (rc < 0)
         return (int)rc;
-    jobq__emit_int(c->out, NULL, rc);
+    jobq__emit_int(call->out, NULL, rc);
     return 0;
 }
 
-static int reply_found(call *c, int rc)
+static int reply_found(operation_call *call, int rc)
 {
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
-    jobq__emit_bool(c->out, NULL, rc >= 0);
+    jobq__emit_bool(call->out, NULL, rc >= 0);
     return 0;
 }
 
-static void begin_map(call *c)
+static void begin_map(operation_call *call)
 {
-    jobq__emit_map(c->out, NULL, JOBQ_RECORD_PLAIN);
+    jobq__emit_map(call->out, NULL, JOBQ_RECORD_PLAIN);
 }
 
-static void end_map(call *c)
+static void end_map(operation_call *call)
 {
-    jobq__emit_marker(c->out, NULL, JOBQ_FIELD_MAP_END);
+    jobq__emit_marker(call->out, NULL, JOBQ_FIELD_MAP_END);
 }
 
-static void emit_flow(call *c, const jobq_flow_status *status)
+static void emit_flow(operation_call *call, const jobq_flow_status *status)
 {
-    jobq__emit_map(c->out, NULL, JOBQ_RECORD_FLOW);
-    jobq_flow_fields(status, c->out);
-    end_map(c);
+    jobq__emit_map(call->out, NULL, JOBQ_RECORD_FLOW);
+    jobq_flow_fields(status, call->out);
+    end_map(call);
 }
 
 /* ---- errors with properties ------------------------------------------------------------------ */
 
 /* Replaces the result with a map of properties for the last error's exception. */
-static void begin_error_properties(call *c)
+static void begin_error_properties(operation_call *call)
 {
-    jobq__document_clear(&c->document);
-    c->has_error_properties = true;
-    begin_map(c);
+    jobq__document_clear(&call->document);
+    call->has_error_properties = true;
+    begin_map(call);
 }
 
 /* Lists the ids whose result is an error. */
-static int fail_with_ids(call *c, const char *const *ids, size_t n, const int *results)
+static int fail_with_ids(operation_call *call, const char *const *ids, size_t n, const int *results)
 {
-    begin_error_properties(c);
-    jobq__emit_marker(c->out, "ids", JOBQ_FIELD_LIST);
+    begin_error_properties(call);
+    jobq__emit_marker(call->out, "ids", JOBQ_FIELD_LIST);
     for (size_t i = 0; i < n; i++)
         if (results[i] < 0)
-            jobq__emit_string(c->out, NULL, ids[i]);
-    jobq__emit_marker(c->out, NULL, JOBQ_FIELD_LIST_END);
-    end_map(c);
+            jobq__emit_string(call->out, NULL, ids[i]);
+    jobq__emit_marker(call->out, NULL, JOBQ_FIELD_LIST_END);
+    end_map(call);
     return JOBQ_ENOTFOUND;
 }
 
 /* Like the other reply_* functions, for the result `rc` of an action. */
-static int reply_action(call *c, const jobq_action *action, int rc)
+static int reply_action(operation_call *call, const jobq_action *action, int rc)
 {
     if (rc == JOBQ_EINCOMPLETE) {
-        begin_error_properties(c);
-        jobq__emit_int(c->out, "affected", action->affected);
-        jobq__emit_int(c->out, "skipped", action->skipped);
-        end_map(c);
+        begin_error_properties(call);
+        jobq__emit_int(call->out, "affected", action->affected);
+        jobq__emit_int(call->out, "skipped", action->skipped);
+        end_map(call);
     }
-    return reply_count(c, rc < 0 ? rc : action->affected);
+    return reply_count(call, rc < 0 ? rc : action->affected);
 }
 
 /* `job` is NULL for a flow. */
-static int fail_dead(call *c, const char *reason, const jobq_info *job)
+static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
 {
     struct jobq_error error;
 
     jobq__error_save(&error); /* reading the payload clears it */
-    begin_error_properties(c);
-    jobq__emit_string(c->out, "reason", reason ? reason : "");
+    begin_error_properties(call);
+    jobq__emit_string(call->out, "reason", reason ? reason : "");
     if (job)
-        jobq__emit_job(c->out, "info", job, /* payload_error */ NULL);
-    end_map(c);
+        jobq__emit_job(call->out, "info", job, /* payload_error */ NULL);
+    end_map(call);
     return jobq__error_restore(&error);
 }
 
 /* ---- the store and its workers --------------------------------------------------------------- */
 
-static int migrate(call *c)
+static int migrate(operation_call *call)
 {
-    return jobq_queue_migrate(c->handle);
+    return jobq_queue_migrate(call->handle);
 }
 
-static int advance_time(call *c)
+static int advance_time(operation_call *call)
 {
-    return jobq_queue_advance_time(c->handle, c->duration.integer);
+    return jobq_queue_advance_time(call->handle, call->duration.integer);
 }
 
-static int label_writes(call *c)
+static int label_writes(operation_call *call)
 {
-    return jobq__store_label_writes(c->handle->store, c->label.integer);
+    return jobq__store_label_writes(call->handle->store, call->label.integer);
 }
 
-static int undo_writes(call *c)
+static int undo_writes(operation_call *call)
 {
-    return jobq__store_undo_writes(c->handle->store, c->label.integer);
+    return jobq__store_undo_writes(call->handle->store, call->label.integer);
 }
 
 static void emit_finding(void *user_data, const jobq_finding *finding)
 {
-    call *c = user_data;
+    operation_call *call = user_data;
 
-    begin_map(c);
-    jobq_finding_fields(finding, c->out);
-    end_map(c);
+    begin_map(call);
+    jobq_finding_fields(finding, call->out);
+    end_map(call);
 }
 
 /* An unusable store is not an error if a finding explains it. */
-static int list_findings(call *c)
+static int list_findings(operation_call *call)
 {
-    const size_t empty = c->document.fields.n;
-    const int rc = jobq_queue_doctor(c->handle, emit_finding, c);
+    const size_t empty = call->document.fields.n;
+    const int rc = jobq_queue_doctor(call->handle, emit_finding, call);
 
-    return c->document.fields.n > empty ? 0 : rc;
+    return call->document.fields.n > empty ? 0 : rc;
 }
 
-static int list_workers(call *c)
+static int list_workers(operation_call *call)
 {
     jobq_workers *workers = NULL;
-    const int rc = jobq_queue_workers(c->handle, &workers);
+    const int rc = jobq_queue_workers(call->handle, &workers);
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        begin_map(c);
-        jobq_worker_fields(jobq_workers_get(workers, i), c->out);
-        jobq__emit_worker_status(c->out, jobq_workers_get(workers, i));
-        end_map(c);
+        begin_map(call);
+        jobq_worker_fields(jobq_workers_get(workers, i), call->out);
+        jobq__emit_worker_status(call->out, jobq_workers_get(workers, i));
+        end_map(call);
     }
     jobq_workers_free(workers);
     return rc;
 }
 
-static int restart_workers(call *c)
+static int restart_workers(operation_call *call)
 {
-    return jobq_queue_restart_selected(c->handle, TEXT(c->queue), TEXT(c->name));
+    return jobq_queue_restart_selected(call->handle, TEXT(call->queue), TEXT(call->name));
 }
 
-static int refuse_batch_retries(call *c)
+static int refuse_batch_retries(operation_call *call)
 {
     return jobq__count_if_failed(
-        c->handle, jobq__cancelled_batch_set(c->handle->store, c->id.string, c->reason.string));
+        call->handle,
+        jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
-static int note_external_records(call *c)
+static int note_external_records(operation_call *call)
 {
     return jobq__count_if_failed(
-        c->handle, jobq__external_records_note(c->handle->store, c->name.string, c->reason.string));
+        call->handle,
+        jobq__external_records_note(call->handle->store, call->name.string, call->reason.string));
 }
 
 /* Returns a queue whose history has evicted a job that finished within the duration, or "". */
-static int find_short_history(call *c)
+static int find_short_history(operation_call *call)
 {
     jobq_history history;
     int64_t now_ms = 0;
-    int rc = jobq_queue_history(c->handle, /* name */ NULL, &history);
+    int rc = jobq_queue_history(call->handle, /* name */ NULL, &history);
 
-    if (rc < 0 || (rc = jobq__store_now(c->handle->store, &now_ms)) < 0)
+    if (rc >= 0)
+        rc = jobq__store_now(call->handle->store, &now_ms);
+    if (rc < 0)
         return rc;
     jobq__emit_string(
-        c->out, NULL,
-        now_ms - history.evicted_until_ms < c->duration.integer ? history.evicted_queue : "");
+        call->out, NULL,
+        now_ms - history.evicted_until_ms < call->duration.integer ? history.evicted_queue : "");
     return 0;
 }
 
 /* Returns the "$origin" for the jobs that derive from the job with this id, these arguments as a
  * JSON object, and this origin of its own. It does not use the store. */
-static int format_origin(call *c)
+static int format_origin(operation_call *call)
 {
-    const jobq__pair own = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN), jobq__slice(TEXT(c->origin))};
+    const jobq__pair own = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
+                            jobq__slice(TEXT(call->origin))};
     const jobq__header header = {.format = JOBQ_FORMAT_JSON, .context = &own, .context_count = 1};
     jobq__buf origin = {0};
     int rc;
 
-    jobq__origin_write(&origin, jobq__slice(TEXT(c->id)), &header, jobq__slice(TEXT(c->arguments)));
-    jobq__emit_string(c->out, NULL, jobq__buf_text(&origin));
+    jobq__origin_write(&origin, jobq__slice(TEXT(call->id)), &header,
+                       jobq__slice(TEXT(call->arguments)));
+    jobq__emit_string(call->out, NULL, jobq__buf_text(&origin));
     rc = origin.failed ? jobq__error_nomem() : 0;
     jobq__buf_free(&origin);
     return rc;
 }
 
-static int read_restart_version(call *c)
+/* Emits a number that grows with each restart request for all workers or for those with this name,
+ * or -1 if the store cannot be read. */
+static int read_restart_version(operation_call *call)
 {
-    const int64_t generation = jobq_queue_restart_mark(c->handle).generation;
+    const int64_t generation = jobq_queue_restart_mark(call->handle).generation;
     const int64_t selected = generation < 0 ? -1
-                                            : jobq__restart_latest(c->handle->store, NULL, 0,
-                                                                   jobq__slice(TEXT(c->name)));
+                                            : jobq__restart_latest(call->handle->store, NULL, 0,
+                                                                   jobq__slice(TEXT(call->name)));
 
-    jobq__emit_int(c->out, NULL, selected < 0 ? -1 : generation + selected);
+    jobq__emit_int(call->out, NULL, selected < 0 ? -1 : generation + selected);
     return 0;
 }
 
 /* ---- queues ---------------------------------------------------------------------------------- */
 
-static int list_queues(call *c)
+static int list_queues(operation_call *call)
 {
     char **names = NULL;
     size_t count = 0;
-    const int rc = jobq_queue_names(c->handle, &names, &count);
+    const int rc = jobq_queue_names(call->handle, &names, &count);
 
     for (size_t i = 0; i < count; i++)
-        jobq__emit_string(c->out, NULL, names[i]);
+        jobq__emit_string(call->out, NULL, names[i]);
     jobq_names_free(names, count);
     return rc;
 }
 
-static int read_stats(call *c)
+static int read_stats(operation_call *call)
 {
-    const char *queue = c->queue.string;
-    const int64_t minutes = c->minutes.integer;
+    const char *queue = call->queue.string;
+    const int64_t minutes = call->minutes.integer;
     int64_t values[JOBQ_STATS];
     jobq_metrics *metrics = NULL;
     size_t count = 0;
@@ -261,186 +274,190 @@ static int read_stats(call *c)
     if (minutes < 0 || minutes > MINUTES_PER_DAY)
         return jobq__error_invalid("minutes", "minutes must be between 0 and %d, got %lld",
                                    MINUTES_PER_DAY, (long long)minutes);
-    rc = jobq_queue_stats(c->handle, queue, strlen(queue), values);
+    rc = jobq_queue_stats(call->handle, queue, strlen(queue), values);
     if (rc == 0 && minutes > 0)
-        rc = jobq_queue_metrics(c->handle, queue, strlen(queue), minutes, &metrics, &count);
+        rc = jobq_queue_metrics(call->handle, queue, strlen(queue), minutes, &metrics, &count);
     if (rc < 0)
         return rc;
-    jobq__emit_map(c->out, NULL, JOBQ_RECORD_STATS);
-    jobq_stats_fields(queue, strlen(queue), values, c->out);
-    jobq_metrics_fields(metrics, count, c->out);
-    end_map(c);
+
+    jobq__emit_map(call->out, NULL, JOBQ_RECORD_STATS);
+    jobq_stats_fields(queue, strlen(queue), values, call->out);
+    jobq_metrics_fields(metrics, count, call->out);
+    end_map(call);
     jobq_metrics_free(metrics);
     return 0;
 }
 
-static jobq_selector make_selector(const call *c)
+static jobq_selector make_selector(const operation_call *call)
 {
-    return (jobq_selector){c->group.string, c->name.string, c->tag.string, c->arg.string};
+    return (jobq_selector){call->group.string, call->name.string, call->tag.string,
+                           call->arg.string};
 }
 
-static int pause_queue(call *c)
+static int pause_queue(operation_call *call)
 {
-    return jobq_queue_pause_as(c->handle, TEXT(c->queue), make_selector(c), c->duration.integer,
-                               (jobq_attribution){.note = c->note.string});
+    return jobq_queue_pause_as(call->handle, TEXT(call->queue), make_selector(call),
+                               call->duration.integer,
+                               (jobq_attribution){.note = call->note.string});
 }
 
-static int resume_queue(call *c)
+static int resume_queue(operation_call *call)
 {
-    return jobq_queue_resume_jobs(c->handle, TEXT(c->queue), make_selector(c));
+    return jobq_queue_resume_jobs(call->handle, TEXT(call->queue), make_selector(call));
 }
 
-static int list_pauses(call *c)
+static int list_pauses(operation_call *call)
 {
     jobq_limits *pauses = NULL;
-    const int rc = jobq_queue_pauses(c->handle, TEXT(c->queue), &pauses);
+    const int rc = jobq_queue_pauses(call->handle, TEXT(call->queue), &pauses);
 
-    jobq_pauses_fields(pauses, NULL, c->out);
+    jobq_pauses_fields(pauses, NULL, call->out);
     jobq_limits_free(pauses);
     return rc;
 }
 
-static int is_paused(call *c)
+static int is_paused(operation_call *call)
 {
-    const int rc = jobq_queue_is_paused(c->handle, TEXT(c->queue), /* until */ NULL);
+    const int rc = jobq_queue_is_paused(call->handle, TEXT(call->queue), /* until */ NULL);
 
-    jobq__emit_bool(c->out, NULL, rc > 0);
+    jobq__emit_bool(call->out, NULL, rc > 0);
     return rc;
 }
 
-static int clear_queue(call *c)
+static int clear_queue(operation_call *call)
 {
-    jobq_action action = {.without_undo = c->without_undo.integer};
+    jobq_action action = {.without_undo = call->without_undo.integer};
 
-    return reply_action(c, &action, jobq_queue_clear_with(c->handle, TEXT(c->queue), &action));
+    return reply_action(call, &action,
+                        jobq_queue_clear_with(call->handle, TEXT(call->queue), &action));
 }
 
-static int set_capacity(call *c)
+static int set_capacity(operation_call *call)
 {
-    return jobq_queue_set_capacity(c->handle, TEXT(c->queue), c->capacity.integer);
+    return jobq_queue_set_capacity(call->handle, TEXT(call->queue), call->capacity.integer);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-static int find_job(call *c)
+static int find_job(operation_call *call)
 {
     jobq_info *job = NULL;
-    const int rc = jobq_queue_find(c->handle, TEXT(c->id), &job);
+    const int rc = jobq_queue_find(call->handle, TEXT(call->id), &job);
 
     if (rc == 0)
-        jobq__emit_job(c->out, NULL, job, /* payload_error */ NULL);
+        jobq__emit_job(call->out, NULL, job, /* payload_error */ NULL);
     jobq_info_free(job);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
 static void emit_step(const jobq_step_info *step, void *user_data)
 {
-    call *c = user_data;
+    operation_call *call = user_data;
 
-    jobq__emit_map(c->out, NULL, JOBQ_RECORD_STEP);
-    jobq_step_fields(step, /* value_error_name */ NULL, c->out);
-    end_map(c);
+    jobq__emit_map(call->out, NULL, JOBQ_RECORD_STEP);
+    jobq_step_fields(step, /* value_error_name */ NULL, call->out);
+    end_map(call);
 }
 
-static int list_steps(call *c)
+static int list_steps(operation_call *call)
 {
-    const int rc = jobq_queue_steps(c->handle, c->id.string, emit_step, c);
+    const int rc = jobq_queue_steps(call->handle, call->id.string, emit_step, call);
 
-    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, &c->id.string, 1, &rc) : rc;
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-static int reply_result(call *c, const jobq_info *job)
+static int reply_result(operation_call *call, const jobq_info *job)
 {
     const char *error = NULL;
     size_t n = 0;
     int format = 0;
     const void *body = jobq_info_result(job, &n, &format, &error);
 
-    JOBQ__EMIT(c->out, .type = JOBQ_FIELD_VALUE, .string = body, .length = n, .integer = format);
+    JOBQ__EMIT(call->out, .type = JOBQ_FIELD_VALUE, .string = body, .length = n, .integer = format);
     if (!error)
         return 0;
     return jobq__error_set_subject(JOBQ_EPAYLOAD, "result", strlen("result"),
                                    "the result could not be stored: %s", error);
 }
 
-static int wait_for_job(call *c, int64_t timeout_ms)
+static int wait_for_job(operation_call *call, int64_t timeout_ms)
 {
     jobq_info *job = NULL;
-    int rc = jobq_queue_wait(c->handle, TEXT(c->id), timeout_ms, &job);
+    int rc = jobq_queue_wait(call->handle, TEXT(call->id), timeout_ms, &job);
 
     if (rc == 0)
-        rc = reply_result(c, job);
+        rc = reply_result(call, job);
     else if (rc == JOBQ_EDEAD)
-        rc = fail_dead(c, jobq_info_text(job, JOBQ_INFO_REASON, NULL), job);
+        rc = fail_dead(call, jobq_info_text(job, JOBQ_INFO_REASON, NULL), job);
     jobq_info_free(job);
     return rc;
 }
 
-static int wait_for_flow(call *c, int64_t timeout_ms)
+static int wait_for_flow(operation_call *call, int64_t timeout_ms)
 {
     jobq_flow_status status = {0};
-    const int rc = jobq_queue_wait_flow(c->handle, TEXT(c->id), timeout_ms, &status);
+    const int rc = jobq_queue_wait_flow(call->handle, TEXT(call->id), timeout_ms, &status);
 
     if (rc == 0)
-        emit_flow(c, &status);
-    return rc == JOBQ_EDEAD ? fail_dead(c, jobq_flow_state_name(status.state), NULL) : rc;
+        emit_flow(call, &status);
+    return rc == JOBQ_EDEAD ? fail_dead(call, jobq_flow_state_name(status.state), NULL) : rc;
 }
 
 /* A signal shortens the timeout to 0. The binding then runs its handlers, and waits again. */
-static int wait_for_end(call *c)
+static int wait_for_end(operation_call *call)
 {
     int rc = JOBQ_EINTR;
 
-    for (int64_t timeout_ms = c->duration.integer; rc == JOBQ_EINTR; timeout_ms = 0)
-        rc = jobq_id_is_flow(TEXT(c->id)) ? wait_for_flow(c, timeout_ms)
-                                          : wait_for_job(c, timeout_ms);
-    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, &c->id.string, 1, &rc) : rc;
+    for (int64_t timeout_ms = call->duration.integer; rc == JOBQ_EINTR; timeout_ms = 0)
+        rc = jobq_id_is_flow(TEXT(call->id)) ? wait_for_flow(call, timeout_ms)
+                                             : wait_for_job(call, timeout_ms);
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
 }
 
 /* ---- sets of jobs ---------------------------------------------------------------------------- */
 
 /* In a filter, newer_than_ms = 0 would match every job instead of none. */
-static jobq_filter make_filter(const call *c)
+static jobq_filter make_filter(const operation_call *call)
 {
     return (jobq_filter){.size = sizeof(jobq_filter),
-                         .queue = c->queue.string,
-                         .state = c->state.string,
-                         .name = c->name.string,
-                         .tag = c->tag.string,
-                         .arg = c->arg.string,
-                         .group = c->group.string,
-                         .reason = c->reason.string,
-                         .search = c->search.string,
-                         .worker = c->worker.string,
-                         .larger_than = c->larger_than.integer,
-                         .older_than_ms = c->older_than.integer,
-                         .newer_than_ms = c->newer_than.is_set && !c->newer_than.integer
+                         .queue = call->queue.string,
+                         .state = call->state.string,
+                         .name = call->name.string,
+                         .tag = call->tag.string,
+                         .arg = call->arg.string,
+                         .group = call->group.string,
+                         .reason = call->reason.string,
+                         .search = call->search.string,
+                         .worker = call->worker.string,
+                         .larger_than = call->larger_than.integer,
+                         .older_than_ms = call->older_than.integer,
+                         .newer_than_ms = call->newer_than.is_set && !call->newer_than.integer
                                               ? 1
-                                              : c->newer_than.integer};
+                                              : call->newer_than.integer};
 }
 
-static jobq_action make_action(const call *c, jobq_action_kind kind)
+static jobq_action make_action(const operation_call *call, jobq_action_kind kind)
 {
     static const char *const no_ids[1];
 
     return (jobq_action){.kind = kind,
-                         .ids = c->ids.is_set && !c->ids.ids ? no_ids : c->ids.ids,
-                         .id_count = c->ids.id_count,
-                         .step = c->step.string,
-                         .all = c->all.integer || c->older_than.is_set,
-                         .dry_run = c->dry_run.integer,
-                         .fresh = c->fresh.integer,
-                         .without_undo = c->without_undo.integer,
-                         .hard = c->hard.integer};
+                         .ids = call->ids.is_set && !call->ids.ids ? no_ids : call->ids.ids,
+                         .id_count = call->ids.id_count,
+                         .step = call->step.string,
+                         .all = call->all.integer || call->older_than.is_set,
+                         .dry_run = call->dry_run.integer,
+                         .fresh = call->fresh.integer,
+                         .without_undo = call->without_undo.integer,
+                         .hard = call->hard.integer};
 }
 
-static int list_jobs(call *c)
+static int list_jobs(operation_call *call)
 {
-    const int64_t limit = c->limit.integer;
-    const jobq_filter filter = make_filter(c);
-    const jobq_scan_options options = {.after = c->after.string, .expected = (size_t)limit};
+    const int64_t limit = call->limit.integer;
+    const jobq_filter filter = make_filter(call);
+    const jobq_scan_options options = {.after = call->after.string, .expected = (size_t)limit};
     const jobq_info *job;
     jobq_scan *scan;
     int rc;
@@ -448,86 +465,90 @@ static int list_jobs(call *c)
     if (limit < 1 || limit > MAX_JOBS)
         return jobq__error_invalid("limit", "limit must be 1 to %d, got %lld", MAX_JOBS,
                                    (long long)limit);
-    if ((rc = jobq_scan_start(c->handle, &filter, &options, &scan)) < 0)
+    rc = jobq_scan_start(call->handle, &filter, &options, &scan);
+    if (rc < 0)
         return rc;
     for (int64_t i = 0; i < limit && (job = jobq_scan_next(scan)) != NULL; i++)
-        jobq__emit_job(c->out, NULL, job, /* payload_error */ NULL);
+        jobq__emit_job(call->out, NULL, job, /* payload_error */ NULL);
     return jobq_scan_finish(scan, NULL);
 }
 
 /* Fails if some jobs could not be processed, after the others have been. */
-static int check_completion(call *c, const jobq_action *a, int rc)
+static int check_completion(operation_call *call, const jobq_action *action, int rc)
 {
-    if (*a->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
-        return jobq_queue_partial_error(c->handle, &(const char *){a->conflict_id}, 1,
+    if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
+        return jobq_queue_partial_error(call->handle, &(const char *){action->conflict_id}, 1,
                                         &(int){JOBQ_EEXISTS});
     if (rc < 0)
         return rc;
-    rc = jobq_queue_partial_error(c->handle, a->ids, a->id_count, a->results);
-    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, a->ids, a->id_count, a->results) : rc;
+    rc = jobq_queue_partial_error(call->handle, action->ids, action->id_count, action->results);
+    return rc == JOBQ_ENOTFOUND
+               ? fail_with_ids(call, action->ids, action->id_count, action->results)
+               : rc;
 }
 
-static int apply(call *c, jobq_action_kind kind)
+static int apply(operation_call *call, jobq_action_kind kind)
 {
-    const jobq_filter filter = make_filter(c);
-    jobq_action action = make_action(c, kind);
+    const jobq_filter filter = make_filter(call);
+    jobq_action action = make_action(call, kind);
     int rc;
 
     action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
     if (!action.results)
         return jobq__error_nomem();
 
-    if (kind == JOBQ_ACTION_DELETE && c->older_than.is_set)
-        rc = jobq_queue_prune(c->handle, &filter, &action);
+    if (kind == JOBQ_ACTION_DELETE && call->older_than.is_set)
+        rc = jobq_queue_prune(call->handle, &filter, &action);
     else
-        rc = jobq_queue_apply(c->handle, &filter, &action);
-    rc = check_completion(c, &action, rc);
+        rc = jobq_queue_apply(call->handle, &filter, &action);
+    rc = check_completion(call, &action, rc);
     for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
         action.skipped += action.results[i] < 0;
     jobq__free(action.results);
-    return reply_action(c, &action, rc);
+    return reply_action(call, &action, rc);
 }
 
-static int cancel_jobs(call *c)
+static int cancel_jobs(operation_call *call)
 {
-    return apply(c, JOBQ_ACTION_CANCEL);
+    return apply(call, JOBQ_ACTION_CANCEL);
 }
 
-static int retry_jobs(call *c)
+static int retry_jobs(operation_call *call)
 {
-    return apply(c, JOBQ_ACTION_RETRY);
+    return apply(call, JOBQ_ACTION_RETRY);
 }
 
-static int delete_jobs(call *c)
+static int delete_jobs(operation_call *call)
 {
-    return apply(c, JOBQ_ACTION_DELETE);
+    return apply(call, JOBQ_ACTION_DELETE);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
-static int set_limit(call *c)
+static int set_limit(operation_call *call)
 {
-    return jobq_queue_limit_as(c->handle, TEXT(c->queue), make_selector(c), c->options.options,
-                               (jobq_attribution){.note = c->note.string});
+    return jobq_queue_limit_as(call->handle, TEXT(call->queue), make_selector(call),
+                               call->options.options,
+                               (jobq_attribution){.note = call->note.string});
 }
 
-static int remove_limit(call *c)
+static int remove_limit(operation_call *call)
 {
-    const int rc = jobq_queue_remove_limit(c->handle, TEXT(c->queue), make_selector(c));
+    const int rc = jobq_queue_remove_limit(call->handle, TEXT(call->queue), make_selector(call));
 
-    jobq__emit_bool(c->out, NULL, rc > 0);
+    jobq__emit_bool(call->out, NULL, rc > 0);
     return rc;
 }
 
-static int list_limits(call *c)
+static int list_limits(operation_call *call)
 {
     jobq_limits *limits = NULL;
-    const int rc = jobq_queue_limits(c->handle, TEXT(c->queue), &limits);
+    const int rc = jobq_queue_limits(call->handle, TEXT(call->queue), &limits);
 
     for (size_t i = 0; i < jobq_limits_count(limits); i++) {
-        begin_map(c);
-        jobq_limit_fields(jobq_limits_get(limits, i), c->out);
-        end_map(c);
+        begin_map(call);
+        jobq_limit_fields(jobq_limits_get(limits, i), call->out);
+        end_map(call);
     }
     jobq_limits_free(limits);
     return rc;
@@ -535,105 +556,107 @@ static int list_limits(call *c)
 
 /* ---- schedules ------------------------------------------------------------------------------- */
 
-static int pause_schedule(call *c)
+static int pause_schedule(operation_call *call)
 {
-    return jobq_queue_pause_schedule(c->handle, TEXT(c->name));
+    return jobq_queue_pause_schedule(call->handle, TEXT(call->name));
 }
 
-static int resume_schedule(call *c)
+static int resume_schedule(operation_call *call)
 {
-    return jobq_queue_resume_schedule(c->handle, TEXT(c->name));
+    return jobq_queue_resume_schedule(call->handle, TEXT(call->name));
 }
 
-static int remove_schedule(call *c)
+static int remove_schedule(operation_call *call)
 {
-    return reply_found(c, jobq_queue_remove_schedule(c->handle, TEXT(c->name)));
+    return reply_found(call, jobq_queue_remove_schedule(call->handle, TEXT(call->name)));
 }
 
-static int run_schedule(call *c)
+static int run_schedule(operation_call *call)
 {
     char id[JOBQ_ID_SIZE] = "";
-    const int rc = jobq_queue_run_schedule(c->handle, TEXT(c->name), id);
+    const int rc = jobq_queue_run_schedule(call->handle, TEXT(call->name), id);
 
-    jobq__emit_string(c->out, NULL, id);
+    jobq__emit_string(call->out, NULL, id);
     return rc;
 }
 
-static int list_schedules(call *c)
+static int list_schedules(operation_call *call)
 {
     const jobq_schedule_info *schedule;
     jobq_schedules *schedules = NULL;
-    const int rc = jobq_queue_schedules(c->handle, TEXT(c->queue), &schedules);
+    const int rc = jobq_queue_schedules(call->handle, TEXT(call->queue), &schedules);
 
     for (size_t i = 0; rc == 0 && (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
-        begin_map(c);
-        jobq_schedule_fields(schedule, c->out);
-        end_map(c);
+        begin_map(call);
+        jobq_schedule_fields(schedule, call->out);
+        end_map(call);
     }
     jobq_schedules_free(schedules);
     return rc;
 }
 
-static int list_next_runs(call *c)
+static int list_next_runs(operation_call *call)
 {
     int64_t runs[JOBQ_SCHEDULE_MAX_RUNS];
-    const int count = jobq_queue_next_runs(c->handle, TEXT(c->name), c->count.integer, runs);
+    const int count =
+        jobq_queue_next_runs(call->handle, TEXT(call->name), call->count.integer, runs);
 
     for (int i = 0; i < count; i++)
-        jobq__emit_time(c->out, NULL, runs[i]);
+        jobq__emit_time(call->out, NULL, runs[i]);
     return count;
 }
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-static int find_flow(call *c)
+static int find_flow(operation_call *call)
 {
     jobq_flow_status status;
-    const int rc = jobq_queue_find_flow(c->handle, TEXT(c->id), &status);
+    const int rc = jobq_queue_find_flow(call->handle, TEXT(call->id), &status);
 
     if (rc == 0)
-        emit_flow(c, &status);
+        emit_flow(call, &status);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-static int list_flows(call *c)
+static int list_flows(operation_call *call)
 {
     /* jobq_queue_flows rejects a limit that is out of range. */
-    const size_t limit = (size_t)c->limit.integer;
+    const size_t limit = (size_t)call->limit.integer;
     jobq_flow_status *list = jobq__zalloc((limit > MAX_FLOWS ? 1 : limit + 1) * sizeof(*list));
     const int count =
-        list ? jobq_queue_flows(c->handle, c->queue.string, c->after.string, limit, list)
+        list ? jobq_queue_flows(call->handle, call->queue.string, call->after.string, limit, list)
              : jobq__error_nomem();
 
     for (int i = 0; i < count; i++)
-        emit_flow(c, &list[i]);
+        emit_flow(call, &list[i]);
     jobq__free(list);
     return count;
 }
 
-static int list_members(call *c)
+static int list_members(operation_call *call)
 {
     const jobq_flow_member *member;
     jobq_flow_members *members = NULL;
-    const int rc = jobq_queue_flow_members(c->handle, TEXT(c->id), c->state.string,
-                                           c->after.integer, (size_t)c->limit.integer, &members);
+    const int rc =
+        jobq_queue_flow_members(call->handle, TEXT(call->id), call->state.string,
+                                call->after.integer, (size_t)call->limit.integer, &members);
 
     for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
-        begin_map(c);
-        jobq_flow_member_fields(member, c->out);
-        end_map(c);
+        begin_map(call);
+        jobq_flow_member_fields(member, call->out);
+        end_map(call);
     }
     jobq_flow_members_free(members);
     return rc;
 }
 
-static int read_flow_result(call *c)
+static int read_flow_result(operation_call *call)
 {
     jobq_flow_result result = {0};
-    const int rc = jobq_queue_flow_result(c->handle, TEXT(c->id), c->key.string, &result);
+    const int rc = jobq_queue_flow_result(call->handle, TEXT(call->id), call->key.string, &result);
 
     if (rc == 0)
-        JOBQ__EMIT(c->out, .type = JOBQ_FIELD_VALUE, .string = result.body, .length = result.n,
+        JOBQ__EMIT(call->out, .type = JOBQ_FIELD_VALUE, .string = result.body, .length = result.n,
                    .integer = result.format);
     return rc;
 }
@@ -647,7 +670,7 @@ typedef struct {
 
 /* Defines a parameter: the member of `call` that receives it, and its jobq_parameter. */
 #define PARAMETER(member, name, type, is_nullable, default_integer) \
-    (&(const parameter){offsetof(call, member),                     \
+    (&(const parameter){offsetof(operation_call, member),           \
                         {name, JOBQ_ARGUMENT_##type, is_nullable, default_integer}})
 #define REQUIRED(member, type) PARAMETER(member, #member, type, false, 0)
 #define NULLABLE(member, type) PARAMETER(member, #member, type, true, 0)
@@ -673,7 +696,7 @@ typedef enum { ONE, MANY } cardinality;
 
 struct jobq_operation {
     const char *name;
-    int (*run)(call *c); /* returns a negative error code on failure */
+    int (*run)(operation_call *call); /* returns a negative error code on failure */
     cardinality result;
     const parameter *parameters[JOBQ_MAX_ARGUMENTS];
 };
@@ -753,31 +776,34 @@ const jobq_parameter *jobq_operation_parameter(const jobq_operation *operation, 
 int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
                        const jobq_argument *arguments, jobq_document **document_out)
 {
-    call c = {.handle = queue};
-    const jobq_field_visitor out = {jobq__document_add, &c.document};
+    operation_call call = {.handle = queue};
+    const jobq_field_visitor out = {jobq__document_add, &call.document};
     int rc;
 
-    c.out = &out;
+    call.out = &out;
     for (size_t i = 0; i < JOBQ_MAX_ARGUMENTS && operation->parameters[i]; i++) {
         const parameter *p = operation->parameters[i];
         const jobq_argument omitted = {.integer = p->description.default_integer};
 
-        memcpy((char *)&c + p->offset, arguments[i].is_set ? &arguments[i] : &omitted,
+        memcpy((char *)&call + p->offset, arguments[i].is_set ? &arguments[i] : &omitted,
                sizeof(omitted));
     }
     if (operation->result == MANY)
         jobq__emit_marker(&out, NULL, JOBQ_FIELD_LIST);
-    rc = operation->run(&c);
+    rc = operation->run(&call);
+
     /* This ends the list, or is the value if there is no other. Otherwise nothing reads it. */
     jobq__emit_marker(&out, NULL,
                       operation->result == MANY ? JOBQ_FIELD_LIST_END : JOBQ_FIELD_NULL);
-    if (rc < 0 && !c.has_error_properties) {
-        jobq__document_clear(&c.document);
+    if (rc < 0 && !call.has_error_properties) {
+        jobq__document_clear(&call.document);
         *document_out = NULL;
         return rc;
     }
     if (rc >= 0)
         jobq__error_clear();
-    *document_out = jobq__document_finish(&c.document);
-    return !*document_out ? JOBQ_ENOMEM : rc < 0 ? rc : 0;
+    *document_out = jobq__document_finish(&call.document);
+    if (!*document_out)
+        return JOBQ_ENOMEM;
+    return rc < 0 ? rc : 0;
 }

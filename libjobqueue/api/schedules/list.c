@@ -104,8 +104,12 @@ int jobq_queue_schedules(jobq_queue *queue, const char *name, size_t n,
     jobq__error_clear();
     if (!queue || !schedules_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and schedules_out must not be NULL");
-    if (name && (rc = jobq__check_queue(name, n)) < 0)
-        return rc;
+    if (name) {
+        rc = jobq__check_queue(name, n);
+        if (rc < 0)
+            return rc;
+    }
+
     list = jobq__zalloc(sizeof(*list));
     if (!list)
         return jobq__error_nomem();

@@ -37,39 +37,41 @@ static int check_name(const jobq_queue *queue, const char *name, size_t n)
 
 static int read_timing(const jobq_conf *conf, jobq__timing_spec *spec_out)
 {
-    const jobq__settings *s = conf ? &conf->s : NULL;
+    const jobq__settings *settings = conf ? &conf->s : NULL;
 
-    if (!s || conf->scope != JOBQ_SCOPE_SCHEDULE)
+    if (!settings || conf->scope != JOBQ_SCOPE_SCHEDULE)
         return jobq__error_set(JOBQ_EINVAL, "a schedule needs options of the schedule scope");
-    if (!s->cron == !s->every_ms)
+    if (!settings->cron == !settings->every_ms)
         return jobq__error_invalid(
             "cron", "a schedule needs exactly one of the options \"cron\" and \"every\"");
-    if (s->timezone && !s->cron)
+    if (settings->timezone && !settings->cron)
         return jobq__error_invalid("timezone", "option \"timezone\" needs option \"cron\", because "
                                                "\"every\" counts elapsed time");
-    if (s->missed == JOBQ__MISSED_ALL && s->overlap == JOBQ__OVERLAP_SKIP)
+    if (settings->missed == JOBQ__MISSED_ALL && settings->overlap == JOBQ__OVERLAP_SKIP)
         return jobq__error_invalid("missed", "missed=all cannot be combined with overlap=skip, "
                                              "which would skip all missed runs but one");
-    *spec_out = (jobq__timing_spec){.cron = jobq__slice_text(s->cron), .every_ms = s->every_ms};
-    if (s->cron)
-        spec_out->timezone = jobq__slice_text(s->timezone ? s->timezone : "UTC");
+    *spec_out = (jobq__timing_spec){.cron = jobq__slice_text(settings->cron),
+                                    .every_ms = settings->every_ms};
+    if (settings->cron)
+        spec_out->timezone = jobq__slice_text(settings->timezone ? settings->timezone : "UTC");
     return 0;
 }
 
 /* Rejects what is only meaningful for a single push. */
 static int check_repeatable(const jobq_message *message)
 {
-    const jobq__settings *s = &message->options->s;
+    const jobq__settings *settings = &message->options->s;
     const struct {
         bool is_used;
         const char *what;
     } rules[] = {
-        {s->id != NULL, "an id"},
+        {settings->id != NULL, "an id"},
         {message->has_guard, "a guard"},
-        {s->at_ms > 0, "the option \"at\""},
-        {s->on_duplicate != JOBQ__ON_DUPLICATE_KEEP, "a duplicate policy other than \"keep\""},
-        {(s->expires.set && !s->expires.relative) ||
-             (s->retry_until.set && !s->retry_until.relative),
+        {settings->at_ms > 0, "the option \"at\""},
+        {settings->on_duplicate != JOBQ__ON_DUPLICATE_KEEP,
+         "a duplicate policy other than \"keep\""},
+        {(settings->expires.set && !settings->expires.relative) ||
+             (settings->retry_until.set && !settings->retry_until.relative),
          "a fixed time as a deadline; give the deadline in seconds"},
     };
 
@@ -131,12 +133,14 @@ int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_messag
     rc = read_timing(conf, &schedule.timing);
     if (rc < 0)
         return rc;
+
     rc = jobq__timing_load(&schedule.timing, &timing);
     if (rc < 0)
         return rc;
     jobq__timing_free(&timing);
     if (!message)
         return jobq__error_set(JOBQ_EINVAL, "message must not be NULL");
+
     schedule.missed = (uint8_t)conf->s.missed;
     schedule.overlap = (uint8_t)conf->s.overlap;
     rc = jobq__conf_merge_shared(message->options, conf);
@@ -171,12 +175,12 @@ static int set_paused(jobq_queue *queue, const char *name, size_t n, bool paused
 
 int jobq_queue_pause_schedule(jobq_queue *queue, const char *name, size_t n)
 {
-    return set_paused(queue, name, n, true);
+    return set_paused(queue, name, n, /* paused */ true);
 }
 
 int jobq_queue_resume_schedule(jobq_queue *queue, const char *name, size_t n)
 {
-    return set_paused(queue, name, n, false);
+    return set_paused(queue, name, n, /* paused */ false);
 }
 
 int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, size_t n)

@@ -111,18 +111,21 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
     *begun_out = NULL;
     if (!step_out)
         return jobq__error_set(JOBQ_EINVAL, "step_out must not be NULL");
+
     rc = check_job(job);
     if (rc < 0)
         return rc;
     rc = jobq__step_check_name("step", name);
     if (rc < 0)
         return rc;
+
     *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
     if (job->suspended || job->must_fail)
         return 0;
     rc = jobq__job_check_uninterrupted(job);
     if (rc < 0)
         return rc;
+
     rc = jobq__undo_load(job);
     if (rc < 0)
         return rc;

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls of child jobs (doc/internals/steps.md). The record of a call has the outcome of each child.
- * The results are kept apart from these, as the list that is the record's value. The children
- * are the members of one flow for life. A retry of the parent reopens that flow.
+ * Implements a "call": a step in which a handler pushes child jobs and waits for their results
+ * (doc/internals/steps.md). The parent occupies no process while it waits. It is suspended, and its
+ * handler later runs again from the top.
  *
- * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
- * batch or graph of jobs, which are its "members".
+ * 1. The first run stores the step's record and a "marker", a key which says that the parent wants
+ *    the children. It pushes them as a batch (a kind of "flow"), and suspends the job.
+ * 2. When all children have ended, the flow replaces the marker with a "report" of their outcomes,
+ *    which wakes the parent.
+ * 3. The next run copies the report into the record. Later runs only read the record.
+ *
+ * A timeout or cancellation "withdraws" the flow, which cancels the children. A retry of the parent
+ * reopens the same flow as its next "generation". If the parent is being undone (its steps are
+ * compensated, as in a saga), the children are stopped and undone first.
  */
 #include "api/steps/call.h"
 
@@ -20,13 +27,18 @@
 #include "orchestration/steps/request_undo.h"
 #include "util/hash.h"
 
-enum { LIST_HEADER_SIZE = 3, LIST_16 = 0xdc, STORE_RETRY_MS = 1000 };
+enum {
+    MSGPACK_ARRAY_16 = 0xdc,
+    LIST_HEADER_SIZE = 3, /* that byte, and a 16-bit length */
+    STORE_RETRY_MS = 1000
+};
 
 typedef struct {
     jobq_job *job;
     jobq__begun_step *step;
     jobq__children children;
-    int64_t keys_hash, timeout_ms;
+    int64_t keys_hash;  /* of the children's keys, to detect that a later run passes others */
+    int64_t timeout_ms; /* -1 = none */
     /* Only while the job is being undone: */
     bool has_active_child;
     const char *failed_undo_id; /* of a child job, or NULL */
@@ -35,41 +47,44 @@ typedef struct {
 static const jobq_step_value nil = {JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
 
 /* Returns the first child in that state, or NULL. */
-static const jobq_step *find_child(const open_call *c, jobq_step_state state)
+static const jobq_step *find_child(const open_call *call, jobq_step_state state)
 {
-    for (size_t i = 0; i < c->children.count; i++)
-        if (c->children.outcomes[i].state == state)
-            return &c->children.outcomes[i];
+    for (size_t i = 0; i < call->children.count; i++)
+        if (call->children.outcomes[i].state == state)
+            return &call->children.outcomes[i];
     return NULL;
 }
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-static int load_children(open_call *c)
+/* Decodes the step's record. Its value is the MessagePack list of the children's results. Its
+ * `children` has their number, the hash of their keys and the generation, and then each child's
+ * outcome with the size of its result in that list. */
+static int load_children(open_call *call)
 {
-    const jobq__step_record *record = &c->step->record;
+    const jobq__step_record *record = &call->step->record;
     jobq__decoder in = jobq__decoder_of(record->children);
     const int64_t count = jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
     const int64_t keys_hash = jobq__decode_int(&in);
     size_t offset = LIST_HEADER_SIZE;
 
-    c->children.generation = jobq__decode_int_in(&in, 0, INT32_MAX);
-    c->children.flow = jobq__slice_text(record->flow_id);
-    in.failed |= count > 0 && !jobq_id_is_flow(c->children.flow.p, c->children.flow.n);
-    if (!in.failed && (size_t)count != c->children.count)
+    call->children.generation = jobq__decode_int_in(&in, 0, INT32_MAX);
+    call->children.flow = jobq__slice_text(record->flow_id);
+    in.failed |= count > 0 && !jobq_id_is_flow(call->children.flow.p, call->children.flow.n);
+    if (!in.failed && (size_t)count != call->children.count)
         return jobq__error_set(
             JOBQ_EINVAL,
             "step \"%s\" of job \"%s\" called %lld child jobs in an earlier run, but has %zu now; "
             "compute the list in a step, or give the call another name",
-            c->step->name, c->job->id, (long long)count, c->children.count);
-    if (!in.failed && keys_hash != c->keys_hash)
+            call->step->name, call->job->id, (long long)count, call->children.count);
+    if (!in.failed && keys_hash != call->keys_hash)
         return jobq__error_set(
             JOBQ_EINVAL,
             "step \"%s\" of job \"%s\" called child jobs with other keys in an earlier run; "
             "compute the keys in a step, or give the call another name",
-            c->step->name, c->job->id);
-    for (size_t i = 0; i < c->children.count && !in.failed; i++) {
-        jobq_step *child = &c->children.outcomes[i];
+            call->step->name, call->job->id);
+    for (size_t i = 0; i < call->children.count && !in.failed; i++) {
+        jobq_step *child = &call->children.outcomes[i];
         size_t n;
 
         *child = jobq__child_outcome_decode(&in);
@@ -80,7 +95,7 @@ static int load_children(open_call *c)
                                              JOBQ_FORMAT_MSGPACK};
         offset += n;
     }
-    return in.failed ? jobq__steps_unreadable(c->job, "step", c->step->name) : 0;
+    return in.failed ? jobq__steps_unreadable(call->job, "step", call->step->name) : 0;
 }
 
 /* Appends a child's result as MessagePack, or nil if it has none. */
@@ -102,19 +117,21 @@ static int add_result(jobq__buf *list, jobq_step_value value)
     return rc;
 }
 
-static int encode_children(const open_call *c, jobq__step_record *record)
+/* The reverse of load_children. */
+static int encode_children(const open_call *call, jobq__step_record *record)
 {
-    const unsigned char header[LIST_HEADER_SIZE] = {
-        LIST_16, (unsigned char)(c->children.count >> 8), (unsigned char)c->children.count};
+    const unsigned char header[LIST_HEADER_SIZE] = {MSGPACK_ARRAY_16,
+                                                    (unsigned char)(call->children.count >> 8),
+                                                    (unsigned char)call->children.count};
     jobq__buf outcomes = {0}, list = {0};
     int rc = 0;
 
-    jobq__encode_int(&outcomes, (int64_t)c->children.count);
-    jobq__encode_int(&outcomes, c->keys_hash);
-    jobq__encode_int(&outcomes, c->children.generation);
+    jobq__encode_int(&outcomes, (int64_t)call->children.count);
+    jobq__encode_int(&outcomes, call->keys_hash);
+    jobq__encode_int(&outcomes, call->children.generation);
     jobq__buf_add(&list, header, sizeof(header));
-    for (size_t i = 0; i < c->children.count && rc == 0; i++) {
-        jobq_step outcome = c->children.outcomes[i];
+    for (size_t i = 0; i < call->children.count && rc == 0; i++) {
+        jobq_step outcome = call->children.outcomes[i];
         const size_t start = list.n;
 
         rc = add_result(&list, outcome.value);
@@ -122,9 +139,9 @@ static int encode_children(const open_call *c, jobq__step_record *record)
         jobq__child_outcome_encode(&outcomes, &outcome);
         jobq__encode_int(&outcomes, (int64_t)(list.n - start));
     }
-    record->children = jobq__arena_slice(&c->job->arena, outcomes.p, outcomes.n);
-    record->value = (jobq_step_value){jobq__arena_slice(&c->job->arena, list.p, list.n).p, list.n,
-                                      JOBQ_FORMAT_MSGPACK};
+    record->children = jobq__arena_slice(&call->job->arena, outcomes.p, outcomes.n);
+    record->value = (jobq_step_value){jobq__arena_slice(&call->job->arena, list.p, list.n).p,
+                                      list.n, JOBQ_FORMAT_MSGPACK};
     if (rc == 0 && (outcomes.failed || list.failed || !record->children.p || !record->value.body))
         rc = jobq__error_nomem();
     jobq__buf_free(&outcomes);
@@ -132,42 +149,43 @@ static int encode_children(const open_call *c, jobq__step_record *record)
     return rc;
 }
 
-static int save(open_call *c, jobq__step_record record, jobq__step_write write)
+static int save(open_call *call, jobq__step_record record, jobq__step_write write)
 {
-    int rc = encode_children(c, &record);
+    int rc = encode_children(call, &record);
 
     write.record = &record;
-    rc = rc < 0 ? rc : jobq__steps_write(c->job, c->step, &write);
-    return rc < 0 ? rc : load_children(c);
+    rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
+    return rc < 0 ? rc : load_children(call);
 }
 
-static jobq_slice link_key(const open_call *c, char letter, jobq__step_key *out)
+/* Returns the key of the call's marker or report. */
+static jobq_slice link_key(const open_call *call, char key_kind, jobq__step_key *out)
 {
-    return jobq__call_key_make(out, letter, c->children.flow, c->children.generation);
+    return jobq__call_key_make(out, key_kind, call->children.flow, call->children.generation);
 }
 
 /* Stores the outcome of the call, and deletes its marker or report. */
-static int finish(open_call *c, char letter)
+static int finish(open_call *call, char key_kind)
 {
-    const jobq_step *failed = find_child(c, JOBQ_STEP_FAILED);
-    jobq__step_record record = c->step->record;
+    const jobq_step *failed = find_child(call, JOBQ_STEP_FAILED);
+    jobq__step_record record = call->step->record;
     jobq__step_write write = {0};
     jobq__step_key key;
 
     record.state = failed ? JOBQ_STEP_FAILED : JOBQ_STEP_DONE;
-    record.ended_at_ms = jobq__steps_now(c->job);
+    record.ended_at_ms = jobq__steps_now(call->job);
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
-    if (c->children.count > 0)
-        write.other.key = link_key(c, letter, &key);
-    return save(c, record, write);
+    if (call->children.count > 0)
+        write.other.key = link_key(call, key_kind, &key);
+    return save(call, record, write);
 }
 
 /* Ends the call without a report. The unfinished children fail with this reason. */
-static int fail_unfinished(open_call *c, const char *reason, const char *message)
+static int fail_unfinished(open_call *call, const char *reason, const char *message)
 {
-    for (size_t i = 0; i < c->children.count; i++) {
-        jobq_step *child = &c->children.outcomes[i];
+    for (size_t i = 0; i < call->children.count; i++) {
+        jobq_step *child = &call->children.outcomes[i];
 
         if (child->state != JOBQ_STEP_RUNNING)
             continue;
@@ -175,226 +193,245 @@ static int fail_unfinished(open_call *c, const char *reason, const char *message
         child->error_class = reason;
         child->error_message = message;
     }
-    return finish(c, JOBQ__KEY_MARKER);
+    return finish(call, JOBQ__KEY_MARKER);
 }
 
-static int read_report(open_call *c, jobq_slice report)
+static int read_report(open_call *call, jobq_slice report)
 {
-    jobq__decoder in = jobq__record_open(jobq__arena_slice(&c->job->arena, report.p, report.n));
+    jobq__decoder in = jobq__record_open(jobq__arena_slice(&call->job->arena, report.p, report.n));
 
-    for (size_t i = 0; i < c->children.count; i++) {
-        const char *id = c->children.outcomes[i].child_id;
+    for (size_t i = 0; i < call->children.count; i++) {
+        const char *id = call->children.outcomes[i].child_id;
 
-        c->children.outcomes[i] = jobq__child_outcome_decode(&in);
-        c->children.outcomes[i].child_id = id;
+        call->children.outcomes[i] = jobq__child_outcome_decode(&in);
+        call->children.outcomes[i].child_id = id;
     }
     if (jobq__record_close(&in) != JOBQ__RECORD_READABLE)
-        return jobq__steps_unreadable(c->job, "step", c->step->name);
+        return jobq__steps_unreadable(call->job, "step", call->step->name);
     return 0;
 }
 
 /* ---- operations on the flow ------------------------------------------------------------------ */
 
-static int with_store(open_call *c, int (*operation)(open_call *c, jobq__store *store))
+static int with_store(open_call *call, int (*operation)(open_call *call, jobq__store *store))
 {
     jobq__job_store_access access = {0};
-    const int rc = jobq__job_acquire_store(c->job, &access);
+    const int rc = jobq__job_acquire_store(call->job, &access);
 
     if (rc < 0)
         return rc;
-    return jobq__job_release_store(c->job, &access, /* for_done */ false,
-                                   operation(c, access.store));
+    return jobq__job_release_store(call->job, &access, /* for_done */ false,
+                                   operation(call, access.store));
 }
 
 /* Validates the children, and gives them and their flow an id. */
-static int assign_ids(open_call *c, jobq__store *store)
+static int assign_ids(open_call *call, jobq__store *store)
 {
-    char *flow = jobq__arena_alloc(&c->job->arena, JOBQ_FLOW_ID_SIZE);
+    char *flow = jobq__arena_alloc(&call->job->arena, JOBQ_FLOW_ID_SIZE);
 
     if (!flow)
         return jobq__error_nomem();
-    jobq__flow_id_new(c->job->queue, flow);
-    c->children.flow = jobq__slice_text(flow);
-    for (size_t i = 0; i < c->children.count; i++) {
-        jobq_step *child = &c->children.outcomes[i];
+    jobq__flow_id_new(call->job->queue, flow);
+    call->children.flow = jobq__slice_text(flow);
+    for (size_t i = 0; i < call->children.count; i++) {
+        jobq_step *child = &call->children.outcomes[i];
         jobq_push push;
-        const int rc = jobq__child_prepare(store, &c->children, i, &push);
+        const int rc = jobq__child_prepare(store, &call->children, i, &push);
 
         if (rc < 0)
             return rc;
-        if (!(child->child_id = jobq__arena_slice(&c->job->arena, push.id.p, push.id.n).p))
+        child->child_id = jobq__arena_slice(&call->job->arena, push.id.p, push.id.n).p;
+        if (!child->child_id)
             return jobq__error_nomem();
     }
     return 0;
 }
 
-static int push_children(open_call *c, jobq__store *store)
+static int push_children(open_call *call, jobq__store *store)
 {
-    return jobq__children_push(store, &c->children);
+    return jobq__children_push(store, &call->children);
 }
 
 /* Reads the outcomes that the flow has so far. */
-static int read_flow(open_call *c, jobq__store *store)
+static int read_flow(open_call *call, jobq__store *store)
 {
     jobq__flow_summary summary;
     jobq__buf report = {0};
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, store, c->job->queue);
-    if (jobq__flow_summary_get(&txn, c->children.flow, &summary))
+    jobq__txn_init(&txn, store, call->job->queue);
+    if (jobq__flow_summary_get(&txn, call->children.flow, &summary))
         jobq__call_report_encode(&txn, &summary, &report);
-    rc = txn.error ? txn.error : read_report(c, jobq__slice(report.p, report.n));
+    rc = txn.error ? txn.error : read_report(call, jobq__slice(report.p, report.n));
     jobq__txn_free(&txn);
     jobq__buf_free(&report);
     return rc;
 }
 
-static int withdraw(open_call *c, jobq__store *store)
+static int withdraw(open_call *call, jobq__store *store)
 {
-    const int rc = jobq__call_withdraw(store, c->job->queue, c->children.flow,
-                                       c->children.generation, /* hard */ false);
+    const int rc = jobq__call_withdraw(store, call->job->queue, call->children.flow,
+                                       call->children.generation, /* hard */ false);
 
     if (rc == 0)
-        jobq__coordinator_catch_up(store, c->job->queue, JOBQ__CATCH_UP_MS);
+        jobq__coordinator_catch_up(store, call->job->queue, JOBQ__CATCH_UP_MS);
     return rc;
 }
 
 /* ---- the call -------------------------------------------------------------------------------- */
 
-static int time_out(open_call *c)
+static int time_out(open_call *call)
 {
-    int rc = with_store(c, read_flow);
+    int rc = with_store(call, read_flow);
 
-    rc = rc < 0 ? rc : fail_unfinished(c, "call_timed_out", "the call timed out");
-    if (rc == 0 && with_store(c, withdraw) < 0)
+    rc = rc < 0 ? rc : fail_unfinished(call, "call_timed_out", "the call timed out");
+    if (rc == 0 && with_store(call, withdraw) < 0)
         jobq__error_clear(); /* the flow will notice that its marker is gone */
     return rc;
 }
 
+static bool is_temporary_error(int rc)
+{
+    return rc == JOBQ_EUNKNOWN || (rc != JOBQ_EFULL && jobq_error_is_retryable(jobq_error_last()));
+}
+
 /* Pushes the children that are missing, and suspends the job. After a temporary error it continues
  * soon, without using an attempt. */
-static int push_and_wait(open_call *c, jobq_step *step_out)
+static int push_and_wait(open_call *call, jobq_step *step_out)
 {
-    const int64_t due_at_ms = c->step->record.due_at_ms;
-    const int rc = with_store(c, push_children);
+    const int64_t due_at_ms = call->step->record.due_at_ms;
+    const int rc = with_store(call, push_children);
 
     if (rc == JOBQ_ENOTFOUND)
-        return fail_unfinished(c, "deleted", "the job was deleted");
-    if (rc < 0 && rc != JOBQ_EUNKNOWN &&
-        (rc == JOBQ_EFULL || !jobq_error_is_retryable(jobq_error_last())))
+        return fail_unfinished(call, "deleted", "the job was deleted");
+    if (rc < 0 && !is_temporary_error(rc))
         return rc;
     jobq__error_clear();
-    if (rc == 0 && due_at_ms > 0 && jobq__steps_now(c->job) >= due_at_ms)
-        return time_out(c);
-    jobq__steps_suspend(c->job, rc < 0 ? jobq__steps_now(c->job) + STORE_RETRY_MS : due_at_ms,
+    if (rc == 0 && due_at_ms > 0 && jobq__steps_now(call->job) >= due_at_ms)
+        return time_out(call);
+    jobq__steps_suspend(call->job, rc < 0 ? jobq__steps_now(call->job) + STORE_RETRY_MS : due_at_ms,
                         step_out);
     return 0;
 }
 
 /* Begins the first or next generation. It is stored first, so that a later run completes it. */
-static int start(open_call *c, jobq_step *step_out)
+static int start(open_call *call, jobq_step *step_out)
 {
-    jobq__step_record record = c->step->record;
+    jobq__step_record record = call->step->record;
     jobq__step_key marker, report;
     int rc;
 
-    if (record.flow_id)
-        c->children.generation++;
-    else if ((rc = with_store(c, assign_ids)) < 0)
-        return rc;
+    if (record.flow_id) {
+        call->children.generation++;
+    } else {
+        rc = with_store(call, assign_ids);
+        if (rc < 0)
+            return rc;
+    }
+
     record.state = JOBQ_STEP_SUSPENDED;
-    record.flow_id = c->children.flow.p;
-    record.due_at_ms = c->timeout_ms < 0 ? 0 : jobq__steps_now(c->job) + c->timeout_ms;
-    rc = save(
-        c, record,
-        (jobq__step_write){.other = {link_key(c, JOBQ__KEY_MARKER, &marker), jobq__slice_text("")},
-                           .awaited = link_key(c, JOBQ__KEY_REPORT, &report)});
-    return rc < 0 ? rc : push_and_wait(c, step_out);
+    record.flow_id = call->children.flow.p;
+    record.due_at_ms = call->timeout_ms < 0 ? 0 : jobq__steps_now(call->job) + call->timeout_ms;
+    rc = save(call, record,
+              (jobq__step_write){
+                  .other = {link_key(call, JOBQ__KEY_MARKER, &marker), jobq__slice_text("")},
+                  .awaited = link_key(call, JOBQ__KEY_REPORT, &report)});
+    return rc < 0 ? rc : push_and_wait(call, step_out);
 }
 
-static int resume(open_call *c, jobq_step *step_out)
+/* Continues a suspended call: ends it if the report has arrived, and otherwise waits again. */
+static int resume(open_call *call, jobq_step *step_out)
 {
-    jobq__step_record record = c->step->record;
+    jobq__step_record record = call->step->record;
     jobq__step_key key;
-    jobq__step_write write = {.awaited = link_key(c, JOBQ__KEY_REPORT, &key)};
+    jobq__step_write write = {.awaited = link_key(call, JOBQ__KEY_REPORT, &key)};
     int rc;
 
-    write.awaited_value = jobq__steps_get(c->job, write.awaited);
-    if (!write.awaited_value.p && (rc = jobq__steps_write(c->job, c->step, &write)) < 0)
-        return rc;
+    write.awaited_value = jobq__steps_get(call->job, write.awaited);
+    if (!write.awaited_value.p) {
+        /* This write also returns a report that has arrived since the run read its steps. */
+        rc = jobq__steps_write(call->job, call->step, &write);
+        if (rc < 0)
+            return rc;
+    }
     if (!write.awaited_value.p)
-        return push_and_wait(c, step_out);
-    rc = read_report(c, write.awaited_value);
+        return push_and_wait(call, step_out);
+
+    rc = read_report(call, write.awaited_value);
     if (rc < 0)
         return rc;
-    if (!find_child(c, JOBQ_STEP_RUNNING))
-        return finish(c, JOBQ__KEY_REPORT);
+    if (!find_child(call, JOBQ_STEP_RUNNING))
+        return finish(call, JOBQ__KEY_REPORT);
+
     /* The flow was withdrawn, and the job has been retried since. */
     record.state = JOBQ_STEP_RUNNING;
     write = (jobq__step_write){.record = &record, .other = {.key = write.awaited}};
-    rc = encode_children(c, &record);
-    rc = rc < 0 ? rc : jobq__steps_write(c->job, c->step, &write);
-    return rc < 0 ? rc : start(c, step_out);
+    rc = encode_children(call, &record);
+    rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
+    return rc < 0 ? rc : start(call, step_out);
 }
 
 /* Sets *step_out only if it suspends the job. */
-static int advance(open_call *c, jobq_step *step_out)
+static int advance(open_call *call, jobq_step *step_out)
 {
-    if (c->step->record.state == JOBQ_STEP_SUSPENDED)
-        return resume(c, step_out);
-    if (c->step->record.state != JOBQ_STEP_RUNNING)
+    if (call->step->record.state == JOBQ_STEP_SUSPENDED)
+        return resume(call, step_out);
+    if (call->step->record.state != JOBQ_STEP_RUNNING)
         return 0;
-    return c->children.count > 0 ? start(c, step_out) : finish(c, JOBQ__KEY_MARKER);
+    return call->children.count > 0 ? start(call, step_out) : finish(call, JOBQ__KEY_MARKER);
 }
 
 /* ---- undoing --------------------------------------------------------------------------------- */
 
 /* Returns 1 if the flow exists, 0 or an error code. Sets has_active_child. */
-static int inspect_flow(open_call *c, jobq__store *store)
+static int inspect_flow(open_call *call, jobq__store *store)
 {
     jobq__flow_summary summary;
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, store, c->job->queue);
-    rc = jobq__flow_summary_get(&txn, c->children.flow, &summary) ? 1 : txn.error;
-    c->has_active_child = rc > 0 && jobq__flow_has_active_members(&summary);
+    jobq__txn_init(&txn, store, call->job->queue);
+    rc = jobq__flow_summary_get(&txn, call->children.flow, &summary) ? 1 : txn.error;
+    call->has_active_child = rc > 0 && jobq__flow_has_active_members(&summary);
     jobq__txn_free(&txn);
     return rc;
 }
 
 /* A failed undo is tried again only if the parent has been retried since. */
-static int undo_child(open_call *c, jobq__store *store, const jobq_record *child, const char *id)
+static int undo_child(open_call *call, jobq__store *store, const jobq_record *child, const char *id)
 {
     const bool was_retried =
-        jobq__job_retry_fence(c->job) > 0 && child->died_at_ms <= c->job->deadline_base_ms;
+        jobq__job_retry_fence(call->job) > 0 && child->died_at_ms <= call->job->deadline_base_ms;
     int rc;
 
     if (child->state != JOBQ_DEAD) {
-        c->has_active_child |= child->state != JOBQ_DONE;
+        call->has_active_child |= child->state != JOBQ_DONE;
         return 0;
     }
     if (child->reason == JOBQ__REASON_UNDO_FAILED && !was_retried) {
-        c->failed_undo_id = id;
+        call->failed_undo_id = id;
         return 0;
     }
     rc = jobq__undo_dead_child(store, child);
-    c->has_active_child |= rc > 0;
+    call->has_active_child |= rc > 0;
     return rc;
 }
 
 /* The flow cancels the child jobs that are alive. The dead ones are examined afterwards. */
-static int stop_children(open_call *c, jobq__store *store)
+static int stop_children(open_call *call, jobq__store *store)
 {
-    int rc = inspect_flow(c, store);
+    int rc = inspect_flow(call, store);
 
-    if (c->has_active_child && (rc = withdraw(c, store)) == 0)
-        rc = inspect_flow(c, store);
-    if (c->has_active_child)
+    if (call->has_active_child) {
+        rc = withdraw(call, store);
+        if (rc == 0)
+            rc = inspect_flow(call, store);
+    }
+    if (call->has_active_child)
         return rc;
-    for (size_t i = 0; rc >= 0 && i < c->children.count; i++) {
-        const jobq_step *child = &c->children.outcomes[i];
+    for (size_t i = 0; rc >= 0 && i < call->children.count; i++) {
+        const jobq_step *child = &call->children.outcomes[i];
         jobq_batch found = {0};
 
         if (child->state == JOBQ_STEP_DONE)
@@ -402,7 +439,7 @@ static int stop_children(open_call *c, jobq__store *store)
         rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(child->child_id),
                               &found);
         if (rc == 0 && found.first)
-            rc = undo_child(c, store, found.first, child->child_id);
+            rc = undo_child(call, store, found.first, child->child_id);
         rc = rc == JOBQ_ENOTFOUND ? 0 : rc;
         jobq__batch_free(&found);
     }
@@ -410,59 +447,63 @@ static int stop_children(open_call *c, jobq__store *store)
 }
 
 /* The report ends the wait early, unless the job has received it before. */
-static int await_children(const open_call *c, int64_t wait_ms)
+static int await_children(const open_call *call, int64_t wait_ms)
 {
     jobq__step_key key;
-    jobq__step_write write = {.awaited = link_key(c, JOBQ__KEY_REPORT, &key)};
+    jobq__step_write write = {.awaited = link_key(call, JOBQ__KEY_REPORT, &key)};
     jobq_step step;
     int rc;
 
-    if (jobq__steps_get(c->job, write.awaited).p)
+    if (jobq__steps_get(call->job, write.awaited).p)
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
-    rc = jobq__steps_write(c->job, c->step, &write);
+    rc = jobq__steps_write(call->job, call->step, &write);
     if (rc == 0)
-        jobq__steps_suspend(c->job, jobq__steps_now(c->job) + wait_ms, &step);
+        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &step);
     return rc;
 }
 
-int jobq__call_stop(jobq_job *job, const jobq__stored_step *call, int64_t wait_ms,
+int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out)
 {
-    jobq__begun_step step = {.name = call->name, .record = call->record};
-    open_call c = {.job = job, .step = &step};
-    jobq__decoder in = jobq__decoder_of(call->record.children);
+    jobq__begun_step step = {.name = stored->name, .record = stored->record};
+    open_call call = {.job = job, .step = &step};
+    jobq__decoder in = jobq__decoder_of(stored->record.children);
     int rc;
 
-    c.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
-    c.keys_hash = jobq__decode_int(&in);
-    c.children.outcomes =
-        jobq__arena_alloc(&job->arena, (c.children.count + 1) * sizeof(jobq_step));
-    if (!c.children.outcomes)
+    call.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
+    call.keys_hash = jobq__decode_int(&in);
+    call.children.outcomes =
+        jobq__arena_alloc(&job->arena, (call.children.count + 1) * sizeof(jobq_step));
+    if (!call.children.outcomes)
         return jobq__error_nomem();
-    rc = load_children(&c);
+
+    rc = load_children(&call);
     if (rc < 0)
         return rc;
-    rc = with_store(&c, stop_children);
+    rc = with_store(&call, stop_children);
     if (rc < 0)
         return rc;
     jobq__error_clear();
-    *failed_id_out = c.has_active_child ? NULL : c.failed_undo_id;
-    return c.has_active_child ? await_children(&c, wait_ms) : 0;
+    *failed_id_out = call.has_active_child ? NULL : call.failed_undo_id;
+    return call.has_active_child ? await_children(&call, wait_ms) : 0;
 }
 
 /* Child jobs may have succeeded since the record was stored. */
-static int read_last_outcomes(open_call *c)
+static int read_last_outcomes(open_call *call)
 {
     jobq__step_key key;
-    const jobq_slice report = jobq__steps_get(c->job, link_key(c, JOBQ__KEY_REPORT, &key));
-    const int rc = with_store(c, inspect_flow);
+    const jobq_slice report = jobq__steps_get(call->job, link_key(call, JOBQ__KEY_REPORT, &key));
+    const int flow_exists = with_store(call, inspect_flow);
 
-    if (rc != 0)
-        return rc < 0 ? rc : with_store(c, read_flow);
-    return report.p ? read_report(c, report) : 0;
+    if (flow_exists < 0)
+        return flow_exists;
+    if (flow_exists)
+        return with_store(call, read_flow);
+    return report.p ? read_report(call, report) : 0;
 }
 
-/* Returns 1, 0 or a store error. */
+/* Returns 1 if the job has called commit(), which makes its earlier steps final, 0 if not, or a
+ * store error. */
 static int has_committed(jobq__store *store, const char *id)
 {
     jobq__undos undos = {.commit_position = -1};
@@ -477,58 +518,68 @@ static int has_committed(jobq__store *store, const char *id)
 
 /* The effects of a child job also stay if only its result was lost, or if it failed after a commit.
  * For the undo, it has succeeded without a result. */
-static int add_successes_without_result(open_call *c, jobq__store *store)
+static int add_successes_without_result(open_call *call, jobq__store *store)
 {
-    int rc = 0;
-
-    for (size_t i = 0; rc >= 0 && i < c->children.count; i++) {
-        jobq_step *child = &c->children.outcomes[i];
+    for (size_t i = 0; i < call->children.count; i++) {
+        jobq_step *child = &call->children.outcomes[i];
         const bool is_lost = child->error_class && strcmp(child->error_class, "result_lost") == 0;
+        int has_effects;
 
-        if (child->state != JOBQ_STEP_DONE &&
-            (is_lost || (rc = has_committed(store, child->child_id)) > 0))
+        if (child->state == JOBQ_STEP_DONE)
+            continue;
+        has_effects = is_lost ? 1 : has_committed(store, child->child_id);
+        if (has_effects < 0)
+            return has_effects;
+        if (has_effects)
             *child = (jobq_step){.state = JOBQ_STEP_DONE, .child_id = child->child_id};
     }
-    return rc;
+    return 0;
 }
 
-/* A child job that has not succeeded has undone its own steps. */
-static int start_undo(open_call *c, const jobq_conf *options, jobq_step *step_out)
+/* Starts the call's own undo. That is skipped if no child job has succeeded, because the others
+ * have undone their own steps. */
+static int start_undo(open_call *call, const jobq_conf *options, jobq_step *step_out)
 {
-    const jobq__step_record *record = &c->step->record;
+    const jobq__step_record *record = &call->step->record;
     int rc = 0;
 
-    if (record->flow_id && record->state != JOBQ_STEP_DONE && (rc = read_last_outcomes(c)) == 0)
-        rc = with_store(c, add_successes_without_result);
-    rc = rc < 0 ? rc : jobq__undo_start(c->job, c->step, options, step_out);
-    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(c, JOBQ_STEP_DONE))
-        return jobq_job_step_done(c->job, step_out, (jobq_step_value){0});
+    if (record->flow_id && record->state != JOBQ_STEP_DONE) {
+        rc = read_last_outcomes(call);
+        if (rc == 0)
+            rc = with_store(call, add_successes_without_result);
+    }
+    rc = rc < 0 ? rc : jobq__undo_start(call->job, call->step, options, step_out);
+    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(call, JOBQ_STEP_DONE))
+        return jobq_job_step_done(call->job, step_out, (jobq_step_value){0});
     return rc;
 }
 
 /* ---- the step -------------------------------------------------------------------------------- */
 
-int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *call,
+int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out)
 {
-    open_call c = {
+    open_call call = {
         .job = job, .step = begun, .children = {.parent = job, .outcomes = children_out}};
     const jobq_step *failed;
     int rc;
 
-    c.children.messages = call->messages;
-    c.children.count = call->count;
-    c.keys_hash = jobq__hash32(call->keys, call->keys_size);
-    c.timeout_ms = call->timeout_ms;
-    for (size_t i = 0; i < call->count; i++)
+    call.children.messages = request->messages;
+    call.children.count = request->count;
+    call.keys_hash = jobq__hash32(request->keys, request->keys_size);
+    call.timeout_ms = request->timeout_ms;
+    for (size_t i = 0; i < request->count; i++)
         children_out[i] = (jobq_step){.state = JOBQ_STEP_RUNNING};
-    rc = c.step->record.children.p ? load_children(&c) : 0;
+    rc = call.step->record.children.p ? load_children(&call) : 0;
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
-        return start_undo(&c, call->undo_options, step_out);
-    if (rc < 0 || (rc = advance(&c, step_out)) < 0 || jobq_job_is_suspended(job))
+        return start_undo(&call, request->undo_options, step_out);
+    if (rc == 0)
+        rc = advance(&call, step_out);
+    if (rc < 0 || jobq_job_is_suspended(job))
         return rc;
-    failed = find_child(&c, JOBQ_STEP_FAILED);
-    jobq__step_show(c.step, step_out);
+
+    failed = find_child(&call, JOBQ_STEP_FAILED);
+    jobq__step_show(call.step, step_out);
     step_out->child_id = failed ? failed->child_id : NULL;
     return 0;
 }

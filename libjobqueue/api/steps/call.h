@@ -10,12 +10,12 @@
 #include "orchestration/steps/store.h"
 
 /* Implements jobq_job_call for a step that has begun as *step_out says. */
-int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *call,
+int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out);
 /* Cancels the child jobs of a stored call, including dead ones with pending undos. While one has
  * not ended, the job is suspended for at most `wait_ms`. *failed_id_out is a child job whose undo
  * has failed, or NULL. Returns 0 or an error code. */
-int jobq__call_stop(jobq_job *job, const jobq__stored_step *call, int64_t wait_ms,
+int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out);
 
 #endif

@@ -149,6 +149,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
     event.data = jobq__txn_encoded(txn);
     if (txn->error)
         return 0;
+
     in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
     jobq__decode_push(&in, &push);
     jobq__flow_note_queue(txn, summary, push.queue);
@@ -203,10 +204,12 @@ static void store_chunk(jobq__txn *txn, void *user_data)
     if (summary.generation < self->children->generation)
         reopen_flow(txn, &summary, self->children->generation);
     self->must_retry = summary.retrying > 0;
+
     /* The event that stops a flow also seals it. */
     self->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
     if (self->is_sealed)
         return;
+
     add_chunk(txn, self, &summary);
     self->is_sealed = summary.started == summary.created;
     summary.is_sealed = self->is_sealed;

@@ -5,6 +5,12 @@
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
  * not repeat it. An undo is a function that reverses a step when its job gives up, like a
  * compensation in a saga.
+ *
+ * The binding begins the step, calls the application's function, and reports the outcome with
+ * jobq_job_step_done or jobq_job_step_failed. In between, the function may store a "checkpoint", a
+ * cursor from which the next try continues. A failure suspends the job until the step's backoff has
+ * passed. A try that was cut short by a crash or timeout (an "interruption") is counted by the next
+ * run.
  */
 #include "api/steps/function.h"
 
@@ -83,12 +89,14 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job));
     if (rc < 0)
         return rc;
+
     rc = jobq__steps_write(job, begun, &write);
     if (rc < 0)
         return rc;
     rc = keep_checkpoint(job, begun, &record);
     if (rc < 0)
         return rc;
+
     step->failures = record.failures;
     if (jobq__steps_suspend_if_stopping(job, step))
         /* The function may catch the suspension, and must not store a partial result then. */
@@ -117,8 +125,10 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
 
     if (was_suspended(job, step))
         return 0;
-    if (!(begun = find_running(job, step)))
+    begun = find_running(job, step);
+    if (!begun)
         return JOBQ_EINVAL;
+
     record = begun->record;
     forget_failures(&record);
     record.state = JOBQ_STEP_DONE;
@@ -132,9 +142,12 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
     }
     record.ended_at_ms = jobq__steps_now(job);
     rc = jobq__step_check_value("step", begun->name, record.value, jobq__job_max_result(job));
-    if (rc < 0 || (rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) < 0)
+    if (rc >= 0)
+        rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record});
+    if (rc < 0)
         return rc;
-    jobq__steps_set_running(job, begun, false);
+
+    jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_show(begun, step);
     if (is_undo(begun))
         jobq__undo_end_run(job, begun, step);
@@ -202,7 +215,8 @@ static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__jo
     }
 }
 
-/* A final failure ends the run too, so that compensation does not see what the function left. */
+/* Stores a failed try and suspends the job. Even a final failure ends the run, so that the code
+ * which handles it does not see what the failed function has left in memory. */
 static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
                          jobq_step *step_out)
 {
@@ -219,7 +233,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     record.error_code = failure->code;
     if (delay_ms >= 0) {
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
-        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
+        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY); /* only the time wakes it */
     }
     rc = jobq__steps_write(job, begun, &write);
     if (rc < 0)
@@ -229,7 +243,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     if (delay_ms >= 0)
         begun->record.state = JOBQ_STEP_SUSPENDED;
     jobq__steps_suspend(job, delay_ms < 0 ? record.ended_at_ms : record.due_at_ms, step_out);
-    jobq__steps_set_running(job, begun, false);
+    jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_show(begun, step_out);
     if (is_undo(begun) && delay_ms < 0)
         jobq__undo_end_run(job, begun, step_out);
@@ -245,7 +259,8 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
         return jobq__error_set(JOBQ_EINVAL, "failure must not be NULL");
     if (was_suspended(job, step))
         return 0;
-    if (!(begun = find_running(job, step)))
+    begun = find_running(job, step);
+    if (!begun)
         return JOBQ_EINVAL;
     rc = jobq__step_check_value("step", begun->name, failure->code, JOBQ__STEPS_MAX_BYTES);
     return rc < 0 ? rc : store_failure(job, begun, failure, step);
@@ -274,19 +289,23 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
 {
     const jobq_step_failure failure = read_interruption(job);
     jobq__step_record *record = &begun->record;
+    bool has_crashed_too_often, is_final;
 
-    record->crashes += strcmp(failure.error_class, "crashed") == 0;
+    if (strcmp(failure.error_class, "crashed") == 0)
+        record->crashes++;
     record->error_code = failure.code;
-    policy.backoff = (jobq__backoff){.count = 1};
-    add_failure(
-        job, record, jobq__step_error_copy(job, begun, &failure),
-        retry_delay(job, &policy, record->failures + 1) < 0 || forbids_retry(&policy, &failure) ||
-            (policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes));
+
+    policy.backoff = (jobq__backoff){.count = 1}; /* a single delay of 0 */
+    has_crashed_too_often =
+        policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes;
+    is_final = retry_delay(job, &policy, record->failures + 1) < 0 ||
+               forbids_retry(&policy, &failure) || has_crashed_too_often;
+    add_failure(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
 }
 
-/* Stores the start of a try, unless it is a first try whose interruption would end neither the step
- * nor the job, and which no undo must know of. A later run can infer that one, and a successful
- * step then costs a single write. */
+/* Starts a try. The start of a first try is normally not stored, so that a successful step costs a
+ * single write; a later run can infer that it was interrupted. It is stored if the step has an
+ * undo, or if an interruption would end the step or the job. */
 static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy,
                      bool has_undo)
 {
@@ -305,10 +324,11 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
         rc = jobq__steps_write(job, begun, &write);
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
         return rc;
+
     begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
     begun->timeout_ms = policy->timeout_ms;
     begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
-    jobq__steps_set_running(job, begun, true);
+    jobq__steps_set_running(job, begun, /* is_running */ true);
     return 0;
 }
 
@@ -337,6 +357,7 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
         rc = start_try(job, begun, &policy, /* has_undo */ false);
     if (rc < 0)
         return rc;
+
     jobq__step_show(begun, step_out);
     step_out->state = JOBQ_STEP_UNDO;
     if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)

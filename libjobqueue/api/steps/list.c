@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists a job's steps and unused signals, from outside its handler.
- *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it.
+ * Lists a job's steps for inspection from outside its handler. A step is a named part of a handler
+ * whose outcome is stored, so that a later run of the job does not repeat it. The list also has the
+ * undos (functions that compensate steps) that have started, and the signals (named values sent to
+ * the job) that no step has consumed. All are decoded from the job's "attachments", the key-value
+ * pairs that are stored with it.
  */
 #include "api/steps/list.h"
 
@@ -23,7 +24,9 @@ static int compare_steps(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Within a millisecond, the steps come first, then the undos in their order, and then signals. */
+/* Orders the entries that began in the same millisecond. Steps count up from 0. Undos run in
+ * reverse, so they count down from the middle of the range. Signals come last. The masks keep
+ * damaged numbers from overflowing. */
 static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
 {
     const int64_t middle = INT64_MAX / 2;
@@ -39,12 +42,13 @@ static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
 static bool describe(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
 {
     jobq_step_info *info = &out->info;
-    const char letter = jobq__step_key_parse(item.key, &info->name, &info->occurrence);
-    const bool is_signal = letter == JOBQ__KEY_SIGNAL;
+    const char key_kind = jobq__step_key_parse(item.key, &info->name, &info->occurrence);
+    const bool is_signal = key_kind == JOBQ__KEY_SIGNAL;
     jobq__step_record record;
 
-    if (is_signal ? jobq__signal_is_used(item.value)
-                  : letter != JOBQ__KEY_STEP && letter != JOBQ__KEY_UNDO)
+    if (!is_signal && key_kind != JOBQ__KEY_STEP && key_kind != JOBQ__KEY_UNDO)
+        return false;
+    if (is_signal && jobq__signal_is_used(item.value))
         return false;
     if (!jobq__step_record_decode(item.value, &record))
         record =
@@ -98,12 +102,15 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
     *list = (jobq__step_list){0};
     if (!queue || !id)
         return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
+
     rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = jobq__count_if_failed(
         queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &list->batch, &stored));
     if (rc < 0 || stored.item_count == 0)
         return rc;
-    if (!(list->steps = jobq_batch_alloc(&list->batch, stored.item_count * sizeof(*list->steps))))
+
+    list->steps = jobq_batch_alloc(&list->batch, stored.item_count * sizeof(*list->steps));
+    if (!list->steps)
         return jobq__error_nomem();
     list->undos = jobq__undos_of(stored.items, stored.item_count);
     for (size_t i = 0; i < stored.item_count; i++)

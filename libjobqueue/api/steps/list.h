@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a job's steps from outside its handler.
+ * Reads a job's steps (the named parts of its handler whose outcomes are stored), for inspection
+ * from outside the handler.
  */
 #ifndef JOBQ_API_STEPS_LIST_H
 #define JOBQ_API_STEPS_LIST_H
@@ -9,7 +10,7 @@
 
 typedef struct {
     jobq_step_info info;
-    int64_t position;
+    int64_t position; /* orders the steps that began in the same millisecond */
 } jobq__listed_step;
 
 typedef struct {
@@ -21,7 +22,7 @@ typedef struct {
 
 /* Returns 0, JOBQ_ENOTFOUND or a store error. The caller frees list->batch in every case. */
 int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list);
-/* Sets `has_pending_undo` and `key`. */
+/* Sets info->has_pending_undo, and info->key to the step's idempotency key. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info);
 
 #endif

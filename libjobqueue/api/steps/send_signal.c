@@ -14,6 +14,7 @@
 #include "util/error.h"
 #include "util/hash.h"
 
+/* Records the signal in the application's transaction. It is delivered after the commit. */
 static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq_step_value value,
                         int64_t token)
 {
@@ -36,6 +37,7 @@ static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq
 int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value,
                       const char *key)
 {
+    /* The token identifies a repeated signal. Its lowest bit is set, because 0 means "no key". */
     const int64_t token =
         key ? (int64_t)(jobq__hash64(JOBQ__HASH64_START, key, strlen(key)) | 1) : 0;
     int rc;
@@ -46,6 +48,7 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
     rc = jobq__step_check_name("signal", name);
     if (rc < 0)
         return rc;
+
     rc = jobq__step_check_value("signal", name, value, queue->conf->s.max_payload);
     if (rc < 0)
         return rc;

@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The steps that a handler can take: functions, commits, calls, sleeps and waits for a signal.
+ * The public functions for a handler's steps. A step is a named part of a handler whose outcome is
+ * stored, so that a later run of the job does not repeat it. The kinds are:
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it.
+ * - a function (function.c), which may have an "undo" that compensates it if the job gives up;
+ * - a commit, after which the earlier steps are no longer undone;
+ * - a call, which pushes child jobs and waits for them (call.c);
+ * - a sleep;
+ * - a wait for a signal, a named value that is sent to the job.
+ *
+ * A step that must wait suspends the job, which frees its process. The job names one key of its
+ * stored data that it "awaits". When that key is written or the due time comes, the handler runs
+ * again from the top.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
@@ -56,10 +64,12 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
         step_out->state = JOBQ_STEP_SUSPENDED;
         return rc < 0 ? rc : 0;
     }
+
     record = begun->record;
     record.state = JOBQ_STEP_DONE;
     record.ended_at_ms = record.started_at_ms;
-    if ((rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) == 0)
+    rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record});
+    if (rc == 0)
         step_out->state = JOBQ_STEP_DONE;
     return rc;
 }
@@ -164,15 +174,17 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
     jobq__begun_step *begun;
     int rc;
 
-    rc = check_duration("duration", duration_ms, 0);
-    if (rc < 0 ||
-        (rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_SLEEP, /* has_undo */ false, &begun,
-                               step_out)) < 0 ||
-        !begun)
+    rc = check_duration("duration", duration_ms, /* min_ms */ 0);
+    if (rc < 0)
         return rc;
-    if (!is_due(job, begun) &&
-        (rc = await_key(job, begun, jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY), duration_ms)) < 0)
+    rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_SLEEP, /* has_undo */ false, &begun, step_out);
+    if (rc < 0 || !begun)
         return rc;
+    if (!is_due(job, begun)) {
+        rc = await_key(job, begun, jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY), duration_ms);
+        if (rc < 0)
+            return rc;
+    }
     if (is_due(job, begun))
         step_out->state = JOBQ_STEP_DONE;
     else
@@ -202,7 +214,8 @@ static int find_signal(jobq_job *job, signal_wait *wait)
             return rc;
         if (wait->count == 1)
             wait->key = key;
-        if (!(stored = jobq__steps_get(job, jobq__slice(key.bytes, key.n))).p)
+        stored = jobq__steps_get(job, jobq__slice(key.bytes, key.n));
+        if (!stored.p)
             continue;
         if (!jobq__step_record_decode(stored, &record))
             return jobq__steps_unreadable(job, "signal", wait->names[i]);
@@ -251,8 +264,11 @@ static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wa
 {
     int rc;
 
-    if (wait->count > 1 && !(begun->record.signals = join_names(job, wait)))
-        return jobq__error_nomem();
+    if (wait->count > 1) {
+        begun->record.signals = join_names(job, wait);
+        if (!begun->record.signals)
+            return jobq__error_nomem();
+    }
     while ((rc = find_signal(job, wait)) == 0 && !wait->found) {
         const jobq_slice key = jobq__slice(wait->key.bytes, wait->key.n);
 
@@ -261,8 +277,12 @@ static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wa
             return rc;
         if (!jobq__steps_get(job, key).p)
             return is_due(job, begun) ? end_wait(job, begun, wait) : 0;
-        if (wait->count > 1 && (rc = jobq__steps_read_signals(job)) < 0)
-            return rc;
+        /* A signal has arrived since the run read its steps, so look again. */
+        if (wait->count > 1) {
+            rc = jobq__steps_read_signals(job);
+            if (rc < 0)
+                return rc;
+        }
     }
     return rc < 0 ? rc : end_wait(job, begun, wait);
 }
@@ -287,20 +307,25 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
     signal_wait wait = {.names = names, .count = count};
     jobq__begun_step *begun;
     size_t index;
-    int rc = check_duration("timeout", timeout_ms, -1);
+    int rc = check_duration("timeout", timeout_ms, /* min_ms */ -1);
 
     if (!names || count == 0)
         return jobq__error_invalid("names", "a wait needs at least one signal name");
     for (size_t i = 1; rc == 0 && i < count; i++)
         rc = jobq__step_check_name("signal", names[i]);
-    if (rc < 0 ||
-        (rc = jobq__step_begin(job, names[0], JOBQ_STEP_KIND_WAIT, /* has_undo */ false, &begun,
-                               step_out)) < 0 ||
-        !begun)
+    if (rc < 0)
         return rc;
-    if ((!begun->is_stored || begun->record.state == JOBQ_STEP_SUSPENDED) &&
-        (rc = continue_wait(job, begun, &wait, timeout_ms)) < 0)
+
+    rc = jobq__step_begin(job, names[0], JOBQ_STEP_KIND_WAIT, /* has_undo */ false, &begun,
+                          step_out);
+    if (rc < 0 || !begun)
         return rc;
+    if (!begun->is_stored || begun->record.state == JOBQ_STEP_SUSPENDED) {
+        rc = continue_wait(job, begun, &wait, timeout_ms);
+        if (rc < 0)
+            return rc;
+    }
+
     jobq__step_show(begun, step_out);
     if (step_out->state == JOBQ_STEP_DONE)
         return find_taken_name(begun, &wait, index_out ? index_out : &index);

@@ -22,7 +22,17 @@ typedef struct {
     jobq_workers *workers;
 } owned_summary;
 
-/* Returns NULL if out of memory. */
+/* Whether the job has stored a step or undo, as `key_kind` says, with this name and occurrence. */
+static bool has_record(const jobq__undos *undos, char key_kind, const jobq_step_info *info)
+{
+    const jobq_slice record = jobq__step_attachment_find(undos->items, undos->item_count, key_kind,
+                                                         info->name, info->occurrence);
+
+    return record.p != NULL;
+}
+
+/* Returns "charge" for the first step of that name and "charge #2" for the second, or NULL if out
+ * of memory. */
 static const char *make_title(jobq__step_list *list, const char *name, int64_t occurrence)
 {
     char title[JOBQ__STEP_NAME_MAX + 24];
@@ -46,10 +56,13 @@ static jobq_undo_state undo_state_of(const jobq__step_list *list)
         return JOBQ_UNDO_STATE_FAILED;
     if (!undos->is_requested)
         return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
-    if (job->state != JOBQ_DEAD)
-        return jobq__undos_are_in_progress(undos, job->fence - job->counters.deliveries)
-                   ? JOBQ_UNDO_STATE_UNDOING
-                   : JOBQ_UNDO_STATE_NONE;
+    if (job->state != JOBQ_DEAD) {
+        /* The fence counts all deliveries, and a manual retry resets the counters. */
+        const int64_t fence_at_retry = job->fence - job->counters.deliveries;
+
+        return jobq__undos_are_in_progress(undos, fence_at_retry) ? JOBQ_UNDO_STATE_UNDOING
+                                                                  : JOBQ_UNDO_STATE_NONE;
+    }
     if (undos->pending > 0)
         return JOBQ_UNDO_STATE_FAILED;
     return undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
@@ -77,24 +90,23 @@ static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
             jobq__undo_is_pending(undos, &pending[count].record))
             count++;
     qsort(pending, count, sizeof(*pending), compare_newest_first);
-    for (size_t i = 0; i < count && i < JOBQ_MAX_PENDING_TITLES; i++)
-        if (!(summary->pending_titles[i] =
-                  make_title(list, pending[i].name, pending[i].occurrence)))
+    for (size_t i = 0; i < count && i < JOBQ_MAX_PENDING_TITLES; i++) {
+        summary->pending_titles[i] = make_title(list, pending[i].name, pending[i].occurrence);
+        if (!summary->pending_titles[i])
             return jobq__error_nomem();
+    }
     summary->pending_undos = undos->pending;
     return 0;
 }
 
-/* A retry must not discard a call that has an undo (orchestration/steps/discard.h). */
+/* Marks the steps from which a dead job can be retried. Such a retry discards all later steps, but
+ * must not discard a call of child jobs that has an undo (orchestration/steps/discard.h). */
 static void add_allowed_retries(jobq_step_summary *summary, const jobq__undos *undos)
 {
     for (size_t i = summary->count; i-- > 0;) {
         const jobq_step_info *info = &summary->steps[i].info;
 
-        if (info->flow_id &&
-            jobq__step_attachment_find(undos->items, undos->item_count, JOBQ__KEY_UNDO, info->name,
-                                       info->occurrence)
-                .p) {
+        if (info->flow_id && has_record(undos, JOBQ__KEY_UNDO, info)) {
             summary->steps[i].can_retry_from = info->step.state != JOBQ_STEP_DONE;
             return;
         }
@@ -118,7 +130,7 @@ static jobq_running_step find_report(const jobq_workers *workers, const jobq_rec
     return (jobq_running_step){0};
 }
 
-/* The step may have been stored since the worker's last heartbeat. */
+/* Adds the running step that the worker's last heartbeat names, unless it has been stored since. */
 static void add_reported_step(owned_summary *owned)
 {
     const jobq__undos *undos = &owned->list.undos;
@@ -130,9 +142,7 @@ static void add_reported_step(owned_summary *owned)
                            .started_at_ms = step.started_at_ms};
 
     if (!step.name || strlen(step.name) > JOBQ__STEP_NAME_MAX ||
-        jobq__step_attachment_find(undos->items, undos->item_count, JOBQ__KEY_STEP, step.name,
-                                   step.occurrence)
-            .p)
+        has_record(undos, JOBQ__KEY_STEP, &info))
         return;
     jobq__step_list_add_undo_and_key(&owned->list, &info);
     owned->summary.steps[owned->summary.count++].info = info;
@@ -178,7 +188,8 @@ static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
         const jobq_step_info *info = &step->info;
         const int64_t stored_ms = info->ended_at_ms ? info->ended_at_ms : info->started_at_ms;
 
-        if (!(step->title = make_title(list, info->name, info->occurrence)))
+        step->title = make_title(list, info->name, info->occurrence);
+        if (!step->title)
             return jobq__error_nomem();
         step->status = status_of(list, info);
         if (strcmp(step->status, "running") == 0)
@@ -204,8 +215,12 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
     const jobq_record *job = list->batch.first;
     int rc;
 
-    if (job->state == JOBQ_RESERVED && (rc = jobq_queue_workers(queue, &owned->workers)) < 0)
-        return rc;
+    if (job->state == JOBQ_RESERVED) {
+        rc = jobq_queue_workers(queue, &owned->workers);
+        if (rc < 0)
+            return rc;
+    }
+
     summary->steps = jobq_batch_alloc(&list->batch, (list->count + 1) * sizeof(*summary->steps));
     if (!summary->steps)
         return jobq__error_nomem();
@@ -213,8 +228,11 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
         summary->steps[summary->count++].info = list->steps[i].info;
     add_reported_step(owned);
     summary->undo_state = undo_state_of(list);
-    if (summary->undo_state != JOBQ_UNDO_STATE_NONE && (rc = add_pending_undos(summary, list)) < 0)
-        return rc;
+    if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
+        rc = add_pending_undos(summary, list);
+        if (rc < 0)
+            return rc;
+    }
     if (job->state == JOBQ_DEAD && summary->undo_state < JOBQ_UNDO_STATE_UNDOING)
         add_allowed_retries(summary, &list->undos);
     return describe_steps(summary, list);
@@ -228,7 +246,9 @@ int jobq_queue_step_summary(jobq_queue *queue, const char *id, jobq_step_summary
     if (!owned)
         return jobq__error_nomem();
     rc = jobq__step_list_read(queue, id, &owned->list);
-    if (rc < 0 || (rc = summarize(queue, owned)) < 0) {
+    if (rc >= 0)
+        rc = summarize(queue, owned);
+    if (rc < 0) {
         jobq_step_summary_free(&owned->summary);
         return rc;
     }

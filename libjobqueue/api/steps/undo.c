@@ -5,6 +5,11 @@
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
  * not repeat it. An undo is a function that reverses a step when its job gives up, like a
  * compensation in a saga.
+ *
+ * When a job gives up or is cancelled, an undo "request" is stored with it. Its handler then runs
+ * once per pending undo, newest first: it replays the stored steps until it reaches that one, and
+ * calls the undo. After the last undo, the job becomes dead with its original error. If an undo
+ * fails for good, the reason is undo_failed instead.
  */
 #include "api/steps/undo.h"
 
@@ -34,7 +39,8 @@ static int read_request(jobq_job *job)
         return rc;
     if (!jobq__undos_are_in_progress(&undos, jobq__job_retry_fence(job)))
         return begin_again(job, &undos);
-    if (!(job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run))))
+    job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));
+    if (!job->undo_run)
         return jobq__error_nomem();
     job->undo_run->undos = undos;
     return 0;
@@ -47,9 +53,11 @@ int jobq__undo_load(jobq_job *job)
     if (job->steps)
         return 0;
     rc = jobq__steps_load(job);
-    if (rc == 0 && jobq__steps_get(job, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY)).p &&
-        (rc = read_request(job)) < 0)
-        job->steps = NULL; /* no step may continue the job by mistake */
+    if (rc == 0 && jobq__steps_get(job, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY)).p) {
+        rc = read_request(job);
+        if (rc < 0)
+            job->steps = NULL; /* no step may continue the job by mistake */
+    }
     return rc;
 }
 
@@ -130,13 +138,21 @@ void jobq_job_give_up(jobq_job *job)
         job->cause.gives_up = true;
 }
 
+static bool has_outcome(const jobq_job *job)
+{
+    return job->suspended || job->must_fail || job->settled;
+}
+
 int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 {
     jobq__undos undos;
-    int rc = load_if_stored(job);
+    const int has_steps = load_if_stored(job);
+    int rc;
 
-    if (rc <= 0 || job->undo_run || job->suspended || job->must_fail || job->settled)
-        return rc < 0 ? rc : 0;
+    if (has_steps <= 0)
+        return has_steps;
+    if (job->undo_run || has_outcome(job))
+        return 0;
     rc = jobq__steps_undos(job, &undos);
     if (rc < 0 || undos.pending == 0)
         return rc;
@@ -152,9 +168,9 @@ bool jobq_job_may_have_steps(const jobq_job *job)
 
 int jobq_job_is_undoing(jobq_job *job)
 {
-    const int rc = load_if_stored(job);
+    const int has_steps = load_if_stored(job);
 
-    return rc <= 0 ? rc : job->undo_run != NULL;
+    return has_steps <= 0 ? has_steps : job->undo_run != NULL;
 }
 
 /* For a handler that has returned without continuing its steps or running an undo. */
@@ -214,22 +230,27 @@ static const char *text_of(jobq_slice text)
 
 int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
 {
-    int rc = load_if_stored(job);
+    const int has_steps = load_if_stored(job);
 
-    if (rc <= 0)
-        return rc;
-    if (!job->suspended && !job->must_fail && !job->settled)
-        rc = job->cause.began_step ? check_completion(job) : fail_if_unfinished(job);
-    if (rc < 0 || job->forced_reason == JOBQ__REASON_NONE)
-        return rc < 0 ? rc : 0;
+    if (has_steps <= 0)
+        return has_steps;
+    if (!has_outcome(job)) {
+        const int rc = job->cause.began_step ? check_completion(job) : fail_if_unfinished(job);
+
+        if (rc < 0)
+            return rc;
+    }
+    if (job->forced_reason == JOBQ__REASON_NONE)
+        return 0;
+
     job->suspended = false;
-    *end_out = (jobq_undo_end){.is_undone =
-                                   job->undo_run && job->forced_reason != JOBQ__REASON_UNDO_FAILED,
-                               .was_dead = job->undo_run && job->undo_run->undos.request.fence <=
-                                                                jobq__job_retry_fence(job),
-                               .reason = jobq__reason_name(job->forced_reason),
+    *end_out = (jobq_undo_end){.reason = jobq__reason_name(job->forced_reason),
                                .error_class = text_of(job->suspension_error.class_name),
                                .message = text_of(job->suspension_error.message),
                                .trace = text_of(job->suspension_error.trace)};
+    if (job->undo_run) {
+        end_out->is_undone = job->forced_reason != JOBQ__REASON_UNDO_FAILED;
+        end_out->was_dead = job->undo_run->undos.request.fence <= jobq__job_retry_fence(job);
+    }
     return 1;
 }
