@@ -1,6 +1,15 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Makes every push follow the transaction that is open on a connection of Django's ORM."""
+"""The Queue of the task backend, which stores a job only if Django's open transaction commits.
+
+The backend's ENQUEUE option chooses how:
+
+    in_transaction  The push joins the transaction: its SQL runs on Django's connection.
+    on_commit       The job is validated, copied and given an id at once, and is stored by a
+                    callback of transaction.on_commit().
+
+The same applies to flows (batches, chains and graphs of jobs) and to signals that are sent to jobs.
+"""
 from __future__ import annotations
 
 import uuid
@@ -8,7 +17,7 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from contextvars import copy_context
 from copy import deepcopy
-from functools import cache, partial
+from functools import partial
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -35,11 +44,6 @@ def must_wait_for_commit(database: str) -> bool:
             'is off; commit first, or set ENQUEUE to "immediately"'
         )
     return False
-
-
-def _in_atomic(connection: Any) -> bool:
-    """Ignores the blocks that TestCase puts around a test, so that the test can run its jobs."""
-    return any(not getattr(block, "_from_testcase", False) for block in connection.atomic_blocks)
 
 
 def _in_transaction(connection: Any) -> bool:
@@ -71,115 +75,104 @@ class DjangoThreadQueue(Queue):
 
 
 class TransactionAwareQueue(DjangoThreadQueue):
-    """A Queue whose pushes, flows and signals follow the open transaction on `database`.
+    """A Queue whose pushes, flows and signals follow the transaction on the alias `database`."""
 
-    With `joins`, they are written through Django's connection. Otherwise they are validated and
-    get their ids at once, but are stored after the commit.
-    """
-
-    def __init__(self, dsn: str, database: str, joins: bool) -> None:
+    def __init__(self, dsn: str, database: str, *, joins_transaction: bool) -> None:
         super().__init__(dsn)
         self._database = database
-        self._joins = joins
-        self._awaiting_test_commit: list[tuple[Any, Callable[[], Any]]] = []
-        self._join_with(self._current_view)
+        self._joins_transaction = joins_transaction
+        self._join_with(self._joined_queue)
 
-    def _current_view(self) -> _core.Queue | None:
-        """Returns None if the Queue's own connection is to be used.
-
-        Django forbids the use of its connection in async code.
-        """
-        if not self._joins or self.driver == "memory":
+    def _joined_queue(self) -> _core.Queue | None:
+        """Returns a queue that writes through Django's connection, or None to use its own."""
+        if not self._joins_transaction:
             return None
         connection = connections[self._database]
-        if _in_transaction(connection) or not is_loop_running():
-            return View(self, connection).native()
-        return None
+        if not _in_transaction(connection) and is_loop_running():
+            return None  # Django forbids the use of its connection in async code
+        return View(self, connection).native()
+
+    def _writer(self) -> Any:
+        """Returns a queue whose methods write at once."""
+        return self._joined_queue() or super()
 
     def _must_wait(self) -> bool:
-        """A memory store has no SQL, so it waits for the commit instead of joining."""
-        if self.driver != "memory":
-            return not self._joins and must_wait_for_commit(self._database)
-        self._store_committed()
-        return _in_atomic(connections[self._database]) and must_wait_for_commit(self._database)
+        return not self._joins_transaction and must_wait_for_commit(self._database)
 
     def _on_commit(self, write: Callable[[], Any]) -> None:
-        write = partial(copy_context().run, write)  # keeps the trace of the push
-        if self.driver == "memory":
-            write = cache(write)  # runs once, although Django may call it too
-            self._awaiting_test_commit.append((connections[self._database], write))
-        transaction.on_commit(write, using=self._database)
+        # The context variables hold the caller's trace, to which the push belongs.
+        self._add_commit_callback(partial(copy_context().run, write))
 
-    def _store_committed(self) -> None:
-        """A TestCase never commits, so the end of the application's atomic() counts instead."""
-        waiting, self._awaiting_test_commit = self._awaiting_test_commit, []
-        for connection, write in waiting:
-            if _in_atomic(connection):
-                self._awaiting_test_commit.append((connection, write))
-            elif any(write in entry for entry in connection.run_on_commit):  # not rolled back
-                write()
-
-    def _target(self) -> Any:
-        return self._current_view() or super()
+    def _add_commit_callback(self, callback: Callable[[], Any]) -> None:
+        transaction.on_commit(callback, using=self._database)
 
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
-        # The backend's callback for the written job. As an option, it passes through the tracing.
-        stored = options.pop("_stored", lambda id: None)
+        # Backend.enqueue() passes this callback among the options, because tracing wraps push().
+        on_stored = options.pop("_stored", lambda id: None)
 
-        def push() -> str:
-            id: str = self._target().push(name, payload, **options)
-            stored(id)
+        def write() -> str:
+            id: str = self._writer().push(name, payload, **options)
+            on_stored(id)
             return id
 
         if not self._must_wait():
-            return push()
+            return write()
         name, payload, options = _prepare_for_later(name, payload, options)
-        self._on_commit(push)
+        self._on_commit(write)
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
-        results: list[PushResult] = []
+        """Pushes a part of the jobs of push_many(), and returns an id or an error for each."""
         if not self._must_wait():
-            results += self._target()._push_chunk(items)
-            return results
-        later: list[Message] = []
+            return list(self._writer()._push_chunk(items))
+
+        results: list[PushResult] = []
+        valid_jobs: list[Message] = []
         for item in items:
             try:
-                later.append(job := _prepare_for_later(*item))
-                results.append(job[2]["id"])
+                name, payload, options = _prepare_for_later(*item)
+                valid_jobs.append((name, payload, options))
+                results.append(options["id"])
             except Exception as error:
                 results.append(error)
 
-        def push() -> None:
-            for result in self._target()._push_chunk(later):
+        def write() -> None:
+            for result in self._writer()._push_chunk(valid_jobs):
                 if isinstance(result, Exception):
                     raise result
 
-        self._on_commit(push)
+        self._on_commit(write)
         return results
 
     def _create_flow(self, flow: _Flow) -> str:
         if not self._must_wait():
-            view, connection = self._current_view(), connections[self._database]
-            # On a server, a flow takes several statements.
-            is_split = view and self.driver != "sqlite" and not _in_transaction(connection)
-            with transaction.atomic(self._database) if is_split else nullcontext():
-                return str(_core.Queue._store_flow(view or self, *flow, None, False))
+            joined, connection = self._joined_queue(), connections[self._database]
+            # On a database server, a flow takes several statements, which must commit together.
+            needs_atomic = joined and self.driver != "sqlite" and not _in_transaction(connection)
+            with transaction.atomic(self._database) if needs_atomic else nullcontext():
+                return _store_flow(joined or self, flow)
+
         flow = flow.map_jobs(_copy_of)
         flow = flow._replace(members=list(flow.members))
-        id = self._store_flow(*flow, None, True)
-        self._on_commit(lambda: self._store_flow(*flow, id, False))
+        id = _store_flow(self, flow, dry_run=True)
+        self._on_commit(lambda: _store_flow(self, flow, id=id))
         return id
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         # Outside a transaction, the Queue's own connection can report an unknown job.
-        is_joined = self._joins and _in_transaction(connections[self._database])
-        send = (self._target() if is_joined else super())._signal
+        is_joined = self._joins_transaction and _in_transaction(connections[self._database])
+        send = (self._writer() if is_joined else super())._signal
         if self._must_wait():
             value = _core.decode(_core.encode(value))
             self._on_commit(lambda: send(id, name, value, key))
             return True
         return bool(send(id, name, value, key))
+
+
+def _store_flow(
+    queue: _core.Queue, flow: _Flow, *, id: str | None = None, dry_run: bool = False
+) -> str:
+    return _core.Queue._store_flow(queue, *flow, id, dry_run)
 
 
 def _prepare_for_later(

@@ -19,6 +19,7 @@ from ..worker import Worker
 from ._api import BaseTaskBackend, packages, tasks
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
+from ._memory_queue import MemoryQueue
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
 from ._settings import checked_entry, setting
 from ._task_options import TaskOptions, has_options
@@ -70,14 +71,20 @@ class Backend(BaseTaskBackend):
         take effect at once.
         """
         dsn = self.options.get("DSN") or store_dsn_of(connections[self.database])
-        key = (dsn, self.database, mode := self._mode or self._default_mode())
-        if (queue := _queues.get(key)) is None:
-            if mode == "immediately":
-                queue = Queue(dsn)
-            else:
-                queue = TransactionAwareQueue(dsn, self.database, joins=mode == "in_transaction")
-            queue = _queues.setdefault(key, queue)
+        mode = self._mode or self._default_mode()
+        key = (dsn, self.database, mode)
+        queue = _queues.get(key)
+        if queue is None:
+            queue = _queues.setdefault(key, self._create_queue(dsn, mode))
         return queue
+
+    def _create_queue(self, dsn: str, mode: str) -> Queue:
+        plain = Queue(dsn)  # does not connect
+        if mode == "immediately":
+            return plain
+        if plain.driver == "memory":
+            return MemoryQueue(dsn, self.database)
+        return TransactionAwareQueue(dsn, self.database, joins_transaction=mode == "in_transaction")
 
     def _default_mode(self) -> str:
         """Not cached, because a test runner or a tenant can switch to another database."""
@@ -177,9 +184,9 @@ class Backend(BaseTaskBackend):
 
     def get_result(self, result_id: str, *args: Any, **kwargs: Any) -> Any:
         """Returns the TaskResult of a committed job, or raises TaskResultDoesNotExist."""
-        self.queue._store_committed()
+        queue = self.queue
         try:
-            info = self.queue.find(result_id)
+            info = queue.find(result_id)
         except ValueError:  # not a valid job id
             info = None
         if info is not None and info.name not in declared:
