@@ -16,6 +16,8 @@ from celery import beat, schedules
 from .._core import Job
 
 _MAX_NAME_BYTES = 128
+_HIGHEST_PRIORITY = 9
+_RETRY_SECONDS = 10
 
 
 class Scheduler(beat.Scheduler):
@@ -33,7 +35,7 @@ class Scheduler(beat.Scheduler):
         route = self.app.amqp.router.route(options, entry.task, entry.args, entry.kwargs, task)
         # Some worker must serve the task's queue, which is not true of any other queue.
         queue = route.get("queue", self.app.amqp.default_queue).name
-        result = {"queue": queue, "priority": 9, **self._timing(entry.schedule)}
+        result = {"queue": queue, "priority": _HIGHEST_PRIORITY, **self._timing(entry.schedule)}
         expires = entry.options.get("expires", getattr(task, "expires", None))
         if expires and isinstance(expires, (int, float)):
             result |= {"expires": expires, "on_expire": "drop"}
@@ -65,16 +67,19 @@ class Scheduler(beat.Scheduler):
         self.apply_entry(entry)
 
     def apply_async(self, *args: Any, **options: Any) -> Any:
-        """apply_entry() only logs an error, which would lose the tick."""
+        """Retries the job if publishing fails, because apply_entry() only logs the error."""
         try:
             return super().apply_async(*args, **options)
         except beat.SchedulingError as error:
-            self._job.release(10, error=error)
+            self._job.release(_RETRY_SECONDS, error=error)
             raise
 
 
 def job_name(entry: Any) -> str:
-    """Also names the schedule. add_periodic_task() names an entry after all of its arguments."""
+    """Returns the name of the entry's job and schedule.
+
+    A long name is shortened, because add_periodic_task() names an entry after all its arguments.
+    """
     name = f"beat:{entry.name}"
     if len(name.encode()) <= _MAX_NAME_BYTES and name.isprintable():
         return name

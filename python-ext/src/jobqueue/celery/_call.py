@@ -1,6 +1,15 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Finds the named arguments and the tags of a task's job, and whether its message is hidden."""
+"""Derives from a task's call the details by which operators find its job.
+
+The transport receives only a serialized message, so send_task() leaves the original call in
+`current_call`. From it come:
+
+- The arguments by parameter name: charge.delay(7) is listed and searched as invoice=7.
+- The tags: those of the call, of @app.task, and of the running task that publishes this one.
+- Whether the arguments are hidden. A caller that sets Celery's argsrepr or kwargsrepr wants to keep
+  them out of logs, so jobqueue does not show them either.
+"""
 from __future__ import annotations
 
 import inspect
@@ -43,7 +52,7 @@ class Call:
 
     reprs: tuple[Any, Any] | None = None  # before the receivers of before_task_publish
     canvas: Mapping[str, Any] = MappingProxyType({})  # the third part of the message's body
-    origin: str | None = None  # the job's context entry "$origin"
+    origin: str | None = None  # the job's context entry "$origin" (see _inheritance.py)
 
     def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         self.task, self.args, self.kwargs = task, args, kwargs
@@ -57,15 +66,21 @@ class Call:
 
     def add_headers(self, headers: dict[str, Any]) -> None:
         """Sets TAGS, HIDDEN and `origin`. Raises ValueError if the task declares an invalid tag."""
+        # A receiver of before_task_publish may have replaced the representations.
         if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
             headers[HIDDEN] = True
+
         tags = self.own_tags(headers)
-        if headers["task"] == CHORD_UNLOCK and len(self.args) > 1:  # it holds the body
-            tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
+        if headers["task"] == CHORD_UNLOCK and len(self.args) > 1:
+            chord_body = self.args[1]
+            body_headers = chord_body["options"].get("headers") or {}
+            tags += _as_list(body_headers.get(TAGS))
+
         inherited: list[str] = []
         if parent := current_parent.get():
             inherited, self.origin = parent.inheritance_of(headers["id"])
-            if all(headers[key] == parent.headers[key] for key in ("id", "task")):  # a retry
+            is_retry = all(headers[key] == parent.headers[key] for key in ("id", "task"))
+            if is_retry:
                 tags += inherited
         if tags or inherited:
             headers[TAGS] = inherit_tags(tags, inherited)
@@ -81,7 +96,7 @@ class Call:
 
 
 def inherit_tags(own: list[str], inherited: list[str]) -> list[str]:
-    """Leaves out a tag if one of `own` has the same part before its last colon (rule F9)."""
+    """Merges the lists. An own "user:2" overrides an inherited tag of its kind, like "user:1"."""
     kinds = {tag.rpartition(":")[0] for tag in own}
     tags = own + [tag for tag in inherited if tag.rpartition(":")[0] not in kinds]
     return list(dict.fromkeys(tags))[:_MAX_TAGS]

@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Reads the tasks that are not jobs yet, but signatures inside another task's message."""
+"""Lists the tasks that are not jobs yet, but signatures inside another task's message.
+
+In chain(export.s(), notify.s(user=7)), only `export` has a job at first, and its message contains
+the call of `notify`. Queue.forget() must find that job when it erases the data of user 7. For this,
+_erasure.py has each signature described here as the job that it would become.
+"""
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -16,7 +21,7 @@ from ._revocation import job_ids
 from ._transport import MAPS, Message
 
 _CONTAINERS = "celery.chain", "celery.chord", "celery.group"
-_UNKNOWN_RESULT = object()
+_UNKNOWN_RESULT = object()  # stands for the previous task's result, which Celery passes first
 
 Item = tuple[str, dict[str, Any], dict[str, Any]]  # a name, a payload and push options
 
@@ -29,11 +34,12 @@ def embedded_jobs(app: Any, job: JobInfo) -> Iterator[Item]:
     message = Message(job, accept=prepare_accept_content(app.conf.accept_content))
     args, kwargs, canvas = message.payload
     arguments = _mapped_signatures(job.name, kwargs) if job.name in MAPS else [args, kwargs]
+
     chord = find_chord(message.headers, args, canvas or {})
     body = list(_signatures(chord.body)) if chord else []
-    of_body = read_chord(app, chord.id) if chord else None
+    body_inheritance = read_chord(app, chord.id) if chord else None
     for signature in _signatures([canvas, arguments]):
-        inheritance = of_body if signature in body else None
+        inheritance = body_inheritance if signature in body else None
         yield _describe(app, signature, message.content_type, inheritance)
 
 
@@ -43,20 +49,29 @@ def _signatures(value: Any) -> Iterator[dict[str, Any]]:
         for element in value:
             yield from _signatures(element)
     elif isinstance(value, dict):
-        if is_celery_signature(value) and value["task"] not in _CONTAINERS:
-            if value["task"] in MAPS:
-                value = {**value, "kwargs": _mapped_signatures(value["task"], value["kwargs"])}
-            else:
-                yield value
-        inner = list(_signatures(list(value.values())))
-        yield from inner
-        if inner and is_celery_signature(value) and value["task"] in (*_CONTAINERS, *MAPS):
-            # A failure is also stored under the id of a whole canvas. Its first call stands for it.
-            if id := value["options"].get("task_id"):
-                yield {**inner[0], "options": {**inner[0]["options"], "task_id": id}}
+        yield from _signatures_in_dict(value)
+
+
+def _signatures_in_dict(value: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    name = value["task"] if is_celery_signature(value) else None
+    is_canvas = name in (*_CONTAINERS, *MAPS)
+    if name in MAPS:
+        value = {**value, "kwargs": _mapped_signatures(value["task"], value["kwargs"])}
+    elif name is not None and not is_canvas:
+        yield value
+
+    nested = list(_signatures(list(value.values())))
+    yield from nested
+
+    # Celery also stores a failure under the id of a whole canvas. Repeating the first call with
+    # that id gets this result erased too.
+    if nested and is_canvas and value["options"].get("task_id"):
+        first = nested[0]
+        yield {**first, "options": {**first["options"], "task_id": value["options"]["task_id"]}}
 
 
 def _mapped_signatures(name: str, kwargs: dict[str, Any]) -> list[dict[str, Any]]:
+    """Returns a signature for each item of a map, starmap or chunks task."""
     return [
         {**kwargs["task"], "args": [item] if name == "celery.map" else item, "immutable": True}
         for item in kwargs["it"]
@@ -73,6 +88,7 @@ def _describe(
     headers = dict(options.get("headers") or {})
     if any(options.get(key) is not None or key in headers for key in REPRS):
         headers[HIDDEN] = True
+
     call = Call(app.tasks.get(name), args, signature["kwargs"])
     payload = {"$arguments": call.arguments({"headers": headers, "content_type": content_type})}
     tags = inherit_tags(call.own_tags(headers), inheritance.tags if inheritance else [])

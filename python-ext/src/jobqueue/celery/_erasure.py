@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Extends an erasure to Celery's result backend and to the tasks inside messages (rule F10)."""
+"""Extends Queue.forget(), which erases a person's jobs, to the data that only Celery can read.
+
+That is the results in Celery's result backend, and the calls inside the messages of other tasks
+(see _canvas.py). A result can be deleted only by its task's id. The id comes from the job or, once
+that has completed, from its summary, the short record that the store keeps as history. If results
+may remain, Eraser.erase() returns a message that tells the user why.
+"""
 from __future__ import annotations
 
 import math
@@ -11,7 +17,7 @@ from ._canvas import Item, embedded_jobs
 from ._inheritance import CHORD_PREFIX, forget_result
 from ._transport import FRAMEWORK, MAPS
 
-# The store keeps summaries for at least this long, unless it evicts them (rule N9).
+# The store keeps summaries for at least this long, unless a queue exceeds its history_size.
 _SUMMARY_SECONDS = 7 * 24 * 3600
 _NOTICE = (
     "Celery keeps results and errors in its result backend, which this program cannot reach; "
@@ -24,7 +30,7 @@ def _has_backend(app: Any) -> bool:
 
 
 def note_result_backend(app: Any) -> None:
-    """Tells the store if there is one, so that an erasure from outside the application fails."""
+    """Records that a result backend exists, so that forget() fails where it cannot reach it."""
     if _has_backend(app):
         app.queue._administer("note_external_records", FRAMEWORK, _NOTICE)
 
@@ -44,13 +50,14 @@ def _find_partial_chords(app: Any, ids: set[str]) -> str | None:
 
 
 def _find_unattributable_results(app: Any) -> str | None:
-    """Only a job or its summary says whose result it is, and a backend cannot be searched."""
+    """Returns a message if results can outlive the jobs and summaries that say whose they are."""
     tasks = [task for name, task in app.tasks.items() if not name.startswith("celery.")]
     if tasks and all(task.ignore_result for task in tasks):
         return None
     expiry = _seconds(app.conf.result_expires) or math.inf
     if _seconds(app.conf.get("jobqueue_worker", {}).get("keep_done")) >= expiry:
         return None
+
     if expiry > _SUMMARY_SECONDS:
         which = "that completed over a week ago"
     elif any(app.queue.jobs(state="done", name=name, newer_than=expiry, limit=1) for name in MAPS):

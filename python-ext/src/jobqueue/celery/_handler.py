@@ -1,9 +1,16 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Runs the job of a task through Celery's Request and tracer, as Celery's pool does.
+"""Runs a job as a Celery task, in place of Celery's process pool.
 
-The tracer calls the task, its hooks and the signals, stores the result, and publishes retries and
-the rest of a canvas. A task that did not reach the tracer's end is reported by the failure hook.
+CeleryWorker registers a TaskHandler for each task. For each job, it does this:
+
+1. It builds Celery's Request from the message in the job's payload (see _transport.py).
+2. It skips a task that is revoked, has expired or must wait for its rate limit.
+3. It calls trace_task(), Celery's "tracer". That runs the task with its hooks and signals, stores
+   the result, and publishes a retry or the next tasks of a canvas.
+4. It completes, retries or fails the job, according to what the tracer returned.
+
+If the tracer does not finish, for example after a crash, _failure.py reports the task's end.
 """
 from __future__ import annotations
 
@@ -15,11 +22,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app import trace
-from celery.app.task import Context
-from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded, WorkerLostError
+from celery.exceptions import SoftTimeLimitExceeded
 from celery.result import denied_join_result
 from kombu.serialization import prepare_accept_content
 from kombu.utils.imports import symbol_by_name
@@ -30,12 +35,13 @@ from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import HIDDEN, Call
+from ._failure import is_already_reported, report_failure
 from ._inheritance import Parent
 from ._masking import BackendMasking
 from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
-from ._transport import Message, job_group, read_envelope, was_dead
+from ._transport import Message, job_group, read_envelope, was_retried_manually
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -74,64 +80,94 @@ class TaskHandler:
         self.has_rate_limit = bool(starts_per_second(task))
 
     def run(self, job: Job, payload: Any) -> None:
+        """The job's handler. Returning completes the job, unless it was released or failed."""
         request = self._request(job)
-        if HIDDEN in request.request_dict:
+        if HIDDEN in request.request_dict:  # the caller hid the arguments with argsrepr
             mask_values(job, [request.args, request.kwargs])
-        if was_dead(job) and not job.is_cancelled():  # a revocation after the retry cancels the job
+        # A manual retry overrides an earlier revocation. A later one has cancelled the job.
+        if was_retried_manually(job) and not job.is_cancelled():
             end_revocation(self.app.queue, request.id)
-        if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
-            return self._apply_rate_limit(job, request)
-        if payload["id_was_known"] and is_revoked(self.app.queue, request.id):
+
+        if self.has_rate_limit and not payload["rate_limited"]:
+            self._apply_rate_limit(job, request)
+        elif payload["id_was_known"] and is_revoked(self.app.queue, request.id):
+            # The task was revoked before it had a job. The release lets the cancellation apply.
             self.app.queue.cancel(job.id)
-            return job.release()
-        if request.expires and request.revoked():
-            return job.fail(f"the task expired at {request.expires}", undo=False)
+            job.release()
+        elif request.expires and request.revoked():
+            job.fail(f"the task expired at {request.expires}", undo=False)
+        else:
+            self._execute(job, request)
+
+    def _execute(self, job: Job, request: Any) -> None:
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
+
         run = TaskRun(job, request.request_dict)
-        with Parent(request, job).as_current(), run.as_current():
-            with BackendMasking(job, self.task.backend):
-                result, failure, runtime, text = self._trace(job, request)
-        request.on_success((1, result, runtime) if failure else (0, text, runtime))
+        with (
+            Parent(request, job).as_current(),  # the tasks that this one publishes inherit its tags
+            run.as_current(),  # records a call of retry()
+            BackendMasking(job, self.task.backend),  # keeps secrets out of the stored error
+        ):
+            result, failure, runtime, result_text = self._trace(job, request)
+
+        # Despite its name, Celery's pool also calls on_success() for a task that has raised.
+        has_failed = 1 if failure else 0
+        request.on_success((has_failed, result if failure else result_text, runtime))
         if failure or run.retry_at is not None:
             self._set_outcome(run, request, failure)
 
     def _apply_rate_limit(self, job: Job, request: Any) -> None:
-        """Moves the job into the group that enforces the limit. This counts as no attempt."""
+        """Returns the job to its queue, in the group of jobs to which the rate_limit applies.
+
+        A producer normally sets that group, but cannot if it knows the task only by name.
+        """
         arguments = Call(self.task, request.args, request.kwargs).arguments(read_envelope(job))
         payload = {**job.payload, "$arguments": arguments, "rate_limited": True}
         group = job_group(request.request_dict, rate_limited=True)
         job.log("The task did not run. It waits for its rate_limit.")
-        job._throttle(0)
+        job._throttle(0)  # the release does not count as an attempt
         job._revise((job.name, payload, {"group": group}))
         job.release()
 
     def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
-        """`failure` is the tracer's TraceInfo, or None if the task returned after a retry()."""
+        """Retries or fails the job of a task that has raised an exception or called retry().
+
+        `failure` is the tracer's TraceInfo, whose `retval` is the exception. It is None if the task
+        returned after retry(throw=False).
+        """
         job = run.job
-        if job._outcome is not None:
+        if job._outcome is not None:  # for example, on_reject has released the job
             return
-        if self.worker._core.received_interrupt()[0] and job.is_cancelled():
+        was_interrupted, _ = self.worker._core.received_interrupt()
+        if was_interrupted and job.is_cancelled():
             return  # a terminated task counts as revoked, whatever it raised
         if not failure or failure.state == states.IGNORED:
-            return run.end(None)
-        error = failure.retval.exc if failure.state == states.RETRY else failure.retval
-        if isinstance(error, SoftTimeLimitExceeded):
+            run.retry_if_requested(raised=None)
+            return
+
+        raised = failure.retval
+        is_retry = failure.state == states.RETRY
+        cause = raised.exc if is_retry else raised
+        is_retry_after_error = is_retry and isinstance(cause, BaseException)
+        if isinstance(cause, SoftTimeLimitExceeded):
             job._mark_timed_out()
-        if failure.state == states.RETRY and isinstance(error, BaseException):
-            log.warning("Task %s[%s]: %s", request.name, request.id, str(failure.retval))
+        if is_retry_after_error:
+            log.warning("Task %s[%s]: %s", request.name, request.id, str(raised))
+
         if run.retry_at is not None:
-            run.end(failure.retval)
-        elif failure.state != states.RETRY:
-            job.fail(error, undo=False)
-        elif isinstance(error, BaseException):
-            record_error(job, error)  # the retry is in another queue; the metrics count a failure
+            run.retry_if_requested(raised)
+        elif not is_retry:
+            job.fail(cause, undo=False)
+        elif is_retry_after_error:
+            # The retry is a new job in another queue. This one ends, but metrics count its error.
+            record_error(job, cause)
 
     def _request(self, job: Job | JobInfo) -> Any:
         try:
             message = Message(job, self.task, accept=self.accept)
-            canvas = message.payload[2]
+            _args, _kwargs, canvas = message.payload
         except Exception as error:
             raise NotRetryable(f"cannot read the payload as a Celery message: {error!r}") from error
         request = self.request_class(
@@ -143,25 +179,31 @@ class TaskHandler:
     def _trace(self, job: Job, request: Any) -> Any:
         """Returns the result, the TraceInfo of a failure, the run time and the result as text."""
         core = self.worker._core
-        seconds = request.time_limits[1] or self.task.soft_time_limit or self.worker.soft_time_limit
+        _, requested_seconds = request.time_limits  # the hard and the soft limit
+        seconds = requested_seconds or self.task.soft_time_limit or self.worker.soft_time_limit
         if self.worker.pool_cls == "solo" and not self.worker._is_child:
             seconds = None  # Celery's solo pool has no time limits
             core.remove_timeout()
+        soft_limit = _soft_limit(request, seconds) if seconds else nullcontext()
+
         call = self.task, request.id, request.args, request.kwargs, request.request_dict
         core.set_cancel_callback(lambda: self._interrupt(job, request))
         try:
-            with denied_join_result(), _soft_limit(request, seconds) if seconds else nullcontext():
+            with denied_join_result(), soft_limit:
                 return trace.trace_task(*call, app=self.app, hostname=request.hostname)
         except _Interrupted as exit:
-            error = core.received_interrupt()[1] or exit
+            _, timeout_or_stop = core.received_interrupt()
+            error = timeout_or_stop or exit
             raise error.with_traceback(exit.__traceback__) from None
         finally:
             core.set_cancel_callback(None)
 
     def _interrupt(self, job: Job, request: Any) -> None:
-        """Replaces JobTimeout and JobStop, which the task would catch as any other Exception.
+        """Called inside the running task when its job times out or is stopped.
 
-        A termination has the effect that its Unix signal has in a child of Celery's pool.
+        By default, the worker would raise JobTimeout or JobStop, which a task's `except Exception`
+        would catch. After revoke(terminate=True, signal=...), this method does what that Unix
+        signal does in a process of Celery's pool.
         """
         if job.is_cancelled():
             number = termination_signal(self.app.queue, request.id)
@@ -173,50 +215,9 @@ class TaskHandler:
         raise _Interrupted
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
-        """Reports a task that was revoked, reached its hard time limit or lost its process."""
-        last = info.history[-1] if info.history else {}
-        is_cancelled = info.reason == "cancelled"
-        if info.reason in ("failed_by_handler", "not_retryable") or (
-            is_cancelled and last.get("outcome") == "failed"
-        ):
+        """The failure hook, which a worker calls when the job has failed for good."""
+        if is_already_reported(info):
             return
-        with Parent(request := self._request(info), info).as_current():  # for its error callbacks
-            self._report_failure(request, info, last, error)
-
-    def _report_failure(
-        self, request: Any, info: JobInfo, last: dict[str, Any], error: BaseException | None
-    ) -> None:
-        task = self.task
-        if info.reason == "cancelled":
-            has_run = last.get("started") != last.get("ended")
-            return self._report_revoked(
-                request, terminated=has_run and last["outcome"] == "stopped"
-            )
-        cause = WorkerLostError(str(error or info.reason))
-        if info.reason == "timed_out":
-            elapsed = round((last["ended"] - last["started"]).total_seconds(), 1)  # for --timeout
-            cause = TimeLimitExceeded(limit := request.time_limits[0] or task.time_limit or elapsed)
-            request.on_timeout(soft=False, timeout=limit)
-        elif task.acks_late and task.reject_on_worker_lost:  # on_failure() expects another attempt
-            task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
-        try:
-            raise cause
-        except Exception:
-            request.on_failure(ExceptionInfo())
-
-    def _report_revoked(self, request: Any, terminated: bool) -> None:
-        options = _backend_options(request)
-        reason = "terminated" if terminated else "revoked"
-        signum = termination_signal(self.app.queue, request.id) if terminated else None
-        self.task.backend.mark_as_revoked(request.id, reason, **options)
-        signals.task_revoked.send(
-            self.task,
-            request=options["request"],
-            terminated=terminated,
-            signum=signum,
-            expired=False,
-        )
-
-
-def _backend_options(request: Any) -> dict[str, Any]:
-    return {"request": Context(request.request_dict), "store_result": request.store_errors}
+        request = self._request(info)
+        with Parent(request, info).as_current():  # its error callbacks inherit its tags
+            report_failure(self.task, request, info, error)

@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""The tags and arguments that a task inherits from the one that publishes it (rules F9, F10).
+"""Passes tags and an origin from a running task to the tasks that it publishes.
 
-A chord's body instead inherits what all members have in common. Only their producer sees all of
-them, so it leaves that in the result backend, under the chord's id, until the body is published.
+If export(user=7) publishes upload(file), then erasing the data of user 7 must also find `upload`.
+Its job therefore gets the parent's tags and an origin: the parent's id followed by hashes of the
+parent's arguments, separated by spaces.
+
+The body of a chord is published by whichever member ends last, so it inherits only what all members
+have in common. Only their producer sees all of them. It keeps the common tags and hashes in a
+record in the result backend, under the chord's id, which is deleted once the body is published.
 """
 from __future__ import annotations
 
@@ -37,7 +42,8 @@ class Chord(NamedTuple):
 def find_chord(headers: Mapping[str, Any], args: Any, canvas: Mapping[str, Any]) -> Chord | None:
     """Returns the chord that waits for a task or for the end of its chain, or that it unlocks."""
     if headers["task"] == CHORD_UNLOCK and len(args) > 1:
-        return Chord(f"{CHORD_PREFIX}{args[0]}", args[1])
+        group_id, body = args[:2]
+        return Chord(f"{CHORD_PREFIX}{group_id}", body)
     if canvas.get("chord") and headers.get("group"):
         return Chord(f"{CHORD_PREFIX}{headers['group']}", canvas["chord"])
     for signature in canvas.get("chain") or ():
@@ -48,7 +54,8 @@ def find_chord(headers: Mapping[str, Any], args: Any, canvas: Mapping[str, Any])
 
 
 def format_origin(app: Any, id: str, arguments: Mapping[str, Any], own_origin: str | None) -> str:
-    """Only strings and integers are inherited, and JSON could not hold every float."""
+    """Returns the origin for the tasks that the job `id` publishes."""
+    # Only strings and integers are inherited, and JSON could not hold every float.
     values = {name: None if isinstance(v, (float, list)) else v for name, v in arguments.items()}
     return str(app.queue._administer("format_origin", id, json.dumps(values), own_origin))
 
@@ -65,11 +72,15 @@ def _common_to_members(chord_id: str) -> dict[str, list[str]]:
 
 
 def add_chord_member(app: Any, chord_id: str, member: Inheritance) -> None:
-    """Call this before the member is published. It writes only if the record changes."""
+    """Reduces the chord's record to what `member` has too. Call it before publishing the member."""
+    _id, *hashes = member.origin.split()
     common = _common_to_members(chord_id)
-    own = {"tags": member.tags, "hashes": member.origin.split()[1:]}
-    record = {key: [x for x in common.get(key, own[key]) if x in own[key]] for key in own}
-    if record != (common or {"tags": [], "hashes": []}):
+    record = {
+        "tags": [tag for tag in common.get("tags", member.tags) if tag in member.tags],
+        "hashes": [each for each in common.get("hashes", hashes) if each in hashes],
+    }
+    stored = common or {"tags": [], "hashes": []}
+    if record != stored:
         app.tasks[CHORD_UNLOCK].update_state(chord_id, states.PENDING, record)
     common.update(record)
 
@@ -87,8 +98,8 @@ class Parent:
         self.app = request.app
         self.headers: Mapping[str, Any] = request.request_dict
         self._request, self._job = request, job
-        self._own: Inheritance | None = None
-        self._of_chord: Inheritance | None = None
+        self._for_children: Inheritance | None = None
+        self._for_chord_body: Inheritance | None = None
 
     @property
     def chord(self) -> Chord | None:
@@ -102,20 +113,22 @@ class Parent:
             yield
         finally:
             current_parent.reset(token)
-            if self._of_chord and (chord := self.chord):
+            if self._for_chord_body and (chord := self.chord):
                 with suppress(Exception):  # the task must not fail now, and the record expires
                     forget_result(self.app, chord.id)
 
     def inheritance_of(self, task_id: str) -> Inheritance:
-        if (chord := self.chord) and _contains_task(chord.body, task_id):
-            self._of_chord = self._of_chord or read_chord(self.app, chord.id)
-            return self._of_chord
-        if not self._own:
+        """Returns what the task `task_id`, which this one is publishing, inherits."""
+        chord = self.chord
+        if chord and _contains_task(chord.body, task_id):
+            self._for_chord_body = self._for_chord_body or read_chord(self.app, chord.id)
+            return self._for_chord_body
+        if not self._for_children:
             job = self._job
             arguments, own_origin = job.payload["$arguments"], job.context.get("$origin")
             origin = format_origin(self.app, job.id, arguments, own_origin)
-            self._own = Inheritance(self.headers.get(TAGS) or [], origin)
-        return self._own
+            self._for_children = Inheritance(self.headers.get(TAGS) or [], origin)
+        return self._for_children
 
 
 current_parent: ContextVar[Parent | None] = ContextVar("current_parent", default=None)

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Masks revealed secrets in the errors that Celery stores in its result backend (rule P3).
+"""Masks secrets in the errors that Celery stores in its result backend.
+
+A task reads a jobqueue.Secret with reveal(), and the value can then appear in an exception.
 
 Celery has no hook between a task's exception and its storage, and overwriting the result would be
 too late for a waiting client. Two public methods of the backend object are therefore wrapped, from

@@ -2,8 +2,9 @@
 # mypy: disable-error-code="import"
 """What Celery's main process does besides running tasks: bootsteps, timers and lifecycle signals.
 
-Probes depend on these. The master runs the timers in its own loop, so they stop if it is stuck, and
-no thread exists when it forks. An inline worker uses a thread, because tasks block its loop.
+Liveness and readiness probes depend on these. The worker's main process runs the timers in its own
+loop, so they stop if it is stuck, and no thread exists when it forks. A worker without child
+processes uses a thread, because tasks block its loop.
 """
 from __future__ import annotations
 
@@ -122,7 +123,8 @@ class Node:
 
     def run_timers(self) -> float:
         """Returns the seconds until the next call."""
-        # After the last task, the receivers would remove the files of the worker that took over.
+        # In a rolling restart, send worker_shutdown now rather than after the last task. By then,
+        # its receivers would remove the probe files of the new worker.
         if self.worker._core.is_replaced():
             self.stop()
         if self._stopped.is_set():

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Turns the message that Task.retry() publishes into the next attempt of the running job (rule E4).
+"""Turns the message that Task.retry() publishes into the next attempt of the running job.
 
-Celery publishes that message while the task is still running. It becomes the job's revision, which
-is stored when the task has ended.
+Celery retries a task by publishing a new message while the task is still running. Storing that as a
+new job would split the task's history. The transport therefore gives it to TaskRun.revise(). When
+the task has ended, retry_if_requested() returns the job to its queue with the new message.
 """
 from __future__ import annotations
 
@@ -45,16 +46,18 @@ class TaskRun:
         return is_same_task and (headers.get("retries") or 0) > (self.headers.get("retries") or 0)
 
     def revise(self, payload: dict[str, Any], options: dict[str, Any]) -> None:
-        """Takes the arguments with which the retry would otherwise be pushed."""
+        """Sets the payload and push options of the job's next attempt."""
         payload = {**payload, "earlier_runs": self.job.attempt + self.job.releases}
         self.job._revise((self.job.name, payload, options))
         self.retry_at = options["at"].timestamp() if "at" in options else 0
         self._handled_error = sys.exc_info()[1]
 
-    def end(self, raised: Any) -> None:
+    def retry_if_requested(self, raised: Any) -> None:
         """Retries the job if the task has asked for that, even if it went on with throw=False."""
         if self.retry_at is None or self.job._outcome is not None:
             return
+
+        # The job's history gets the most specific error that is known.
         cause = raised.exc if isinstance(raised, Retry) else raised
         candidates = cause, self._handled_error, raised, Retry("the task called retry()")
         error = next(each for each in candidates if isinstance(each, BaseException))
@@ -62,7 +65,7 @@ class TaskRun:
 
 
 class ConsumedJobs:
-    """The unsettled jobs that Celery's own worker has received, as in celery.contrib.testing.
+    """The unfinished jobs that Celery's own worker has received, as in celery.contrib.testing.
 
     That worker acknowledges a message when its task starts, possibly in another thread. The job is
     completed only when the task has ended, because until then it may ask for a retry.
@@ -110,7 +113,7 @@ class ConsumedJobs:
         with self._lock:
             if run and run.job in self._running and run.headers["id"] == task_id:
                 current_run.set(None)
-                run.end(retval)
+                run.retry_if_requested(retval)
                 if self._running.pop(run.job) and run.job._outcome is None:
                     run.job.done()
 

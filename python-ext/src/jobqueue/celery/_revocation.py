@@ -22,7 +22,10 @@ _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
 
 def job_ids(task_id: Any) -> tuple[str, str]:
-    """The second id is for replace() and retry(queue=...), during which the first job exists."""
+    """Returns the two ids that the task's job can have.
+
+    replace() and retry(queue=...) need the second, because they publish while the first job exists.
+    """
     id = str(task_id)
     if not _USABLE_ID.fullmatch(id):
         id = hashlib.sha256(id.encode()).hexdigest()

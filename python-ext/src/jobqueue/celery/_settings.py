@@ -150,11 +150,17 @@ def _pool_options(app: Any, command: dict[str, Any], concurrency: int) -> dict[s
         "recycle_memory": math.ceil(int(kilobytes or 0) / 1024),
         "timeout": command.get("time_limit") or 0,
     }
-    if sizes := as_names(command.get("autoscale")):  # the maximum, and a minimum other than 0
-        options |= {"max_processes": int(sizes[0]), "processes": int([*sizes, "1"][1]) or 1}
+    if sizes := as_names(command.get("autoscale")):  # --autoscale=MAX[,MIN]
+        maximum = int(sizes[0])
+        minimum = int(sizes[1]) if len(sizes) > 1 else 0
+        options |= {"max_processes": maximum, "processes": minimum or 1}
     if app.conf.get("worker_disable_prefetch"):
         options["prefetch"] = 0
     return options
+
+
+def _has_strict_queue_order(app: Any) -> bool:
+    return bool(app.conf.broker_transport_options.get("queue_order_strategy") == "priority")
 
 
 def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
@@ -167,17 +173,16 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
         options["name"] = worker.hostname
     if command.get("logfile"):
         options["output"] = os.path.abspath(node_format(command["logfile"], worker.hostname))
-    if (
-        queue_count > 1
-        and app.conf.broker_transport_options.get("queue_order_strategy") != "priority"
-    ):
+
+    # By default, Celery takes from its queues in turn.
+    if queue_count > 1 and not _has_strict_queue_order(app):
         options["weights"] = [1] * queue_count
-    # Django and Sentry receive these signals, which must not force an unsafe fork on macOS.
-    if sys.platform == "linux" and any(
-        s.receivers
-        for s in (signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup)
-    ):
-        options["preload"] = True  # a child that loaded the application would call them again
+
+    # A child that loaded the application itself would send these signals again, so it is forked
+    # from a loaded one. That is unsafe on macOS, and Django and Sentry always add receivers.
+    startup_signals = signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup
+    if sys.platform == "linux" and any(signal.receivers for signal in startup_signals):
+        options["preload"] = True
     return {**options, **app.conf.get("jobqueue_worker", {})}
 
 

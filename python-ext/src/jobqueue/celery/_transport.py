@@ -53,7 +53,7 @@ from ._settings import EVENTS, RPC, job_priority
 
 # Arguments from send_task() for push(). As options, they would reach routers and signal receivers.
 push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
-FRAMEWORK = "celery"  # the name of the eraser
+FRAMEWORK = "celery"  # tells Queue.forget() that a job needs the hooks in _erasure.py
 MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
 _MAX_REPR = 1024  # characters, as in Celery
 _OUTAGE_SECONDS = 300  # longer than a failover
@@ -107,7 +107,13 @@ def _build_options(
 
 
 def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
-    """Returns the entries that an erasure needs. A signature may also be among the arguments."""
+    """Returns the job's context entries, by which Queue.forget() finds a person's data.
+
+    $origin     what the task inherits from the one that published it (see _inheritance.py)
+    $container  the task only calls or publishes other tasks
+    $eraser     the message contains signatures of other tasks, in its canvas or its arguments
+    $chord      the id of the chord that waits for the task
+    """
     context = {"$origin": call.origin} if call.origin else {}
     signature_key = "subtask_type" if isinstance(body, str) else b"subtask_type"
     is_container = headers["task"] in MAPS or headers["task"] == CHORD_UNLOCK
@@ -121,7 +127,7 @@ def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, 
 
 
 def _note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
-    """A retry, a replacement and the rest of a chain only continue a member."""
+    """Records a new member of a chord. A member's retry, replacement or chain is not a new one."""
     headers, parent = envelope["headers"], current_parent.get()
     chord = find_chord(headers, call.args, call.canvas)
     if chord and not (parent and parent.chord and parent.chord.id == chord.id):
@@ -150,17 +156,23 @@ def push(
     envelope = with_queue(envelope, queue)
     payload = build_payload(call, body, envelope, id_was_known, rate_limited)
     options = _build_options(app, queue, body, envelope, rate_limited)
-    if (run := current_run.get()) and run.is_retry(headers):
+
+    # A retry in the same queue reuses the running job (see _retry.py).
+    run = current_run.get()
+    if run and run.is_retry(headers):
         if queue == run.job.queue and run.retry_at is None:
             if options["group"] == job_group(run.headers, run.job.payload["rate_limited"]):
                 del options["group"]  # naming it would cost the job its turn in an ordered group
             return run.revise(payload, options)
-        options["context"] = {"retry_of": run.job.id}  # a revision cannot change the queue
+        options["context"] = {"retry_of": run.job.id}  # a running job cannot change its queue
+
     if context := _build_context(call, body, headers):
         options["context"] = {**options.get("context", {}), **context}
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
+
+    # Use the first free id that revoke() can derive from the task's, or else a random one.
     for id in job_ids(headers["id"]):
         with suppress(DuplicateJob):
             app.queue.push(name, payload, id=id, **options)
@@ -175,28 +187,27 @@ def _call_store(app: Any, function: Callable[..., Any], *args: Any, **options: A
         try:
             return function(*args, **options)
         except StoreError as error:
-            if (
-                not (app.current_worker_task and error.is_retryable())
-                or time.monotonic() > deadline
-            ):
+            may_wait = app.current_worker_task and error.is_retryable()
+            if not may_wait or time.monotonic() > deadline:
                 raise
         time.sleep(0.5)
 
 
-def was_dead(job: Job) -> bool:
-    """Whether a user has retried the job. Nothing else renews it, because no task is replaced."""
+def was_retried_manually(job: Job) -> bool:
+    """Whether a user has retried the job after it had failed for good or was cancelled."""
     return bool(job._renewed)
 
 
 def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
-    """A task that a user has retried no longer expires. It would be discarded without running.
+    """Returns the stored envelope, adjusted for what an operator has done to the job.
 
+    A task that a user has retried no longer expires, because Celery would discard it.
     A task that a user has moved is routed to its new queue, because retry() repeats the route.
     """
     envelope: dict[str, Any] = json.loads(job.payload["envelope"])
     if envelope.pop("queue", envelope["delivery_info"]["routing_key"]) != job.queue:
         envelope["delivery_info"] = {"exchange": "", "routing_key": job.queue}
-    if isinstance(job, Job) and was_dead(job):
+    if isinstance(job, Job) and was_retried_manually(job):
         envelope["headers"]["expires"] = None
     if "$rerun_of" in job.context and envelope["headers"]["id"] != job.id:
         # Until its first retry(), a rerun has the message of the task that it repeats.
@@ -251,9 +262,8 @@ class Channel(virtual.Channel):
         super().__init__(connection, *args, **options)
         self.app = connection.app
         self.client = _RedisClient(self)
-        self.subscriptions: dict[
-            str, tuple[str, bool, Callable[[Any], Any]]
-        ] = {}  # by consumer tag
+        # The queue, no_ack and callback of each consumer, by its tag.
+        self.subscriptions: dict[str, tuple[str, bool, Callable[[Any], Any]]] = {}
 
     def basic_publish(
         self, message: Any, exchange: str, routing_key: str, *args: Any, **options: Any

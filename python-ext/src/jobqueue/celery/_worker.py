@@ -167,7 +167,7 @@ class CeleryWorker(Worker):
         return errors
 
     def _store_settings(self, queues: list[str], is_retry: bool = False) -> None:
-        """A worker may start before its store. The limits of the last start apply meanwhile."""
+        """Stores the rate limits, and tries again on a timer while the store is unavailable."""
         if not is_retry or self.ready():
             with suppress(StoreError):
                 self._store_rate_limits(queues)
