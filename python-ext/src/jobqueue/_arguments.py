@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Checks and converts a task's arguments and result according to its annotations."""
+"""Checks and converts a task's arguments and result according to its annotations.
+
+A payload holds only plain values. For `def ship(orders: list[UUID])`, a push stores strings, and
+the worker turns them into UUIDs again. _Builder makes a tree of converters (see _converters.py) for
+each annotation. Arguments applies them to a task's call, and Conversion to a single value.
+"""
 from __future__ import annotations
 
 import collections
@@ -95,6 +100,7 @@ class _Builder:
             return self._union(annotation.__constraints__ or [annotation.__bound__ or Any], scope)
         if isinstance(annotation, typing.NewType):
             return self.build(annotation.__supertype__, scope)
+
         origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
         if _is_form(origin, *_QUALIFIERS):
             return self.build(arguments[0] if arguments else Any, scope)
@@ -145,7 +151,9 @@ class _Builder:
     def _container(self, annotation: Any, cls: type, scope: Scope) -> Converter:
         arguments = typing.get_args(annotation)
         items = [self.build(argument, scope) for argument in arguments if argument is not ...]
-        names = [item.name for item in items] + ["..."] * (... in arguments)
+        names = [item.name for item in items]
+        if ... in arguments:
+            names.append("...")
         name = cls.__name__ + (f"[{', '.join(names)}]" if names else "")
         if cls in _MAPPINGS:
             key, item = items or (ANY, ANY)
@@ -268,15 +276,15 @@ class Arguments:
 
     def encode_one(self, name: str, value: Any) -> Any:
         """Returns the stored form of the named parameter's value."""
-        return self._apply(self._named[name], name, value, False)
+        return self._apply(self._named[name], name, value, decoding=False)
 
     def encode_result(self, value: Any) -> Any:
         """Returns the stored form of a return value. Raises PayloadError for a mismatch."""
-        return self._apply(self._result, None, value, False)
+        return self._apply(self._result, None, value, decoding=False)
 
     def decode_result(self, stored: Any) -> Any:
         """Returns the return value for a stored result. Raises PayloadError for a mismatch."""
-        return self._apply(self._result, None, stored, True)
+        return self._apply(self._result, None, stored, decoding=True)
 
     def _convert(self, values: dict[str, Any], decoding: bool) -> dict[str, Any]:
         result, others = {}, {}

@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: MIT
-"""Tracks the branches of a run: the asyncio task of its handler, and the tasks created from it.
+"""Tracks the asyncio tasks of a handler that runs durable steps in parallel (see steps.py).
 
-A task factory tells which task creates which. That serves two rules (doc/guides/asyncio.md):
+    await asyncio.gather(book_flight(job), book_hotel(job))
 
-- A branch has seen the failures that were raised in it, those that its creator had seen when it was
-  created, and those of its children that have ended. Only its steps make them count as caught.
-- While the job is undone, an exception is delayed at the end of its branch, so that it does not end
-  a gather() or TaskGroup in which another branch will run the next undo. By then the branch has
-  released its locks and semaphores, which the other one may need.
+Here the handler has three branches: its own asyncio task, and the two that gather() creates. A task
+factory records which branch creates which. That is needed for two things (doc/guides/asyncio.md):
+
+1. Knowing whether the handler has caught the failure of a step. It has if code that saw the failure
+   begins another step, so a step of book_hotel() says nothing about a failure in book_flight(). A
+   branch sees its own failures, those that its creator had seen, and those of its ended children.
+
+2. Undoing a failed job. The handler is run again until it reaches the step whose undo (its
+   compensating function) is next. If that step is in book_hotel(), an exception of book_flight()
+   must not end the gather() first. The exception is therefore delayed at the end of its branch,
+   where the branch has released any locks that the other one needs.
 """
 from __future__ import annotations
 
@@ -15,14 +21,15 @@ import asyncio
 import contextvars
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._core import Job
 from .errors import Suspended
 
 _POLL_SECONDS = 0.01
-# The next undo may also follow the code that catches a delayed exception, so that is raised after
-# so many seconds without a step. The shorter time applies if only creators of tasks are left.
+# The next undo may come only after the code that catches a delayed exception. The exception is
+# therefore raised once no step has run for this long. The shorter time applies if each remaining
+# branch has children, for which it is probably waiting.
 _IDLE_SECONDS = 5.0
 _IDLE_SECONDS_OF_CREATORS = 1.0
 
@@ -57,6 +64,11 @@ class _Branch:
             if self.has_steps:
                 await self.tree.delay(self.job, self, error)
             raise
+
+
+class _DelayedError(NamedTuple):
+    branch: _Branch | None  # None in a task that is not tracked
+    priority: tuple[int, bool]  # the highest is raised first; see Branches.delay()
 
 
 class _TaskFactory:
@@ -115,7 +127,7 @@ class Branches:
         self.unfinished: set[_Branch] = set()  # without the handler's own
         self.is_undoing = self._is_tracked = False
         self._running_steps = running_steps
-        self._delayed: dict[asyncio.Event, tuple[_Branch | None, tuple[int, bool]]] = {}
+        self._delayed: dict[asyncio.Event, _DelayedError] = {}
         self._idle_seconds = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
@@ -149,7 +161,10 @@ class Branches:
     async def delay_in_step(self, job: Job, error: BaseException) -> None:
         """Delays a step's exception if it could end other tasks before it leaves this branch."""
         branch = self._current()
-        if self.is_undoing and (branch.children if branch else len(asyncio.all_tasks()) > 1):
+        if not self.is_undoing:
+            return
+        has_other_tasks = bool(branch.children) if branch else len(asyncio.all_tasks()) > 1
+        if has_other_tasks:
             await self.delay(job, branch, error)
 
     async def delay(self, job: Job, branch: _Branch | None, error: BaseException) -> None:
@@ -157,7 +172,7 @@ class Branches:
         # Inner branches go first. A failure precedes Suspended, because the handler may catch it.
         priority = branch.depth if branch else 0, isinstance(error, Exception)
         released = asyncio.Event()
-        self._delayed[released] = branch, priority
+        self._delayed[released] = _DelayedError(branch, priority)
         self._idle_seconds = 0
         try:
             if self._timer is None:
@@ -178,13 +193,16 @@ class Branches:
             self._timer = asyncio.get_running_loop().call_later(_POLL_SECONDS, self._poll, job)
 
     def _due(self, job: Job) -> list[asyncio.Event]:
+        """Returns the events of the delayed exceptions that are to be raised now."""
         if self._running_steps or not self._delayed:
             return []
         if _has_ended_run(job):
             return list(self._delayed)
+
         delayed = {branch for branch, _ in self._delayed.values()}
-        has_others = None in delayed or any(not b.children for b in self.unfinished - delayed)
-        if self._idle_seconds < (_IDLE_SECONDS if has_others else _IDLE_SECONDS_OF_CREATORS):
+        others = self.unfinished - delayed
+        may_reach_undo = None in delayed or any(not branch.children for branch in others)
+        if self._idle_seconds < (_IDLE_SECONDS if may_reach_undo else _IDLE_SECONDS_OF_CREATORS):
             return []
         highest = max(priority for _, priority in self._delayed.values())
         return [event for event, (_, priority) in self._delayed.items() if priority == highest]
@@ -199,5 +217,5 @@ def is_replaying_to_undo(job: Job) -> bool:
 def _has_ended_run(job: Job) -> bool:
     try:
         return job.is_suspended()
-    except RuntimeError:  # it has been settled
+    except RuntimeError:  # its outcome has been stored
         return True

@@ -8,7 +8,7 @@ The child polls the library for its next step:
     nothing to do                 sleep until the worker's descriptor is readable or a task ends
 
 An exception raised from a signal handler could hit the wrong job. The event loop therefore handles
-SIGURG and cancels the task of the job that timed out.
+SIGURG, by which the worker announces a timeout, and cancels the task of the job that timed out.
 """
 from __future__ import annotations
 
@@ -167,22 +167,23 @@ class ConcurrentLoop:
     async def _process_steps(self) -> Attempt | None:
         worker = self.worker
         while True:
-            step = self.core.poll()  # for a job: (STEP_JOB, job, handler index, decoding error)
-            if step[0] == _core.STEP_STOP:
+            # For STEP_JOB, the details are the job, its handler's index and any decoding error.
+            kind, *details = self.core.poll()
+            if kind == _core.STEP_STOP:
                 while self.running:
                     await asyncio.wait([a.task for a in self.running if a.task is not None])
                 return None
-            if step[0] == _core.STEP_EVENT:
-                await self._fire(*step[1:])
-            elif step[0] == _core.STEP_WAIT:
+            if kind == _core.STEP_EVENT:
+                await self._fire(*details)
+            elif kind == _core.STEP_WAIT:
                 await self._wait_for_wakeup()
-            elif step[0] == _core.STEP_JOB and self._is_concurrent(step[2]):
+            elif kind == _core.STEP_JOB and self._is_concurrent(handler_index=details[1]):
                 self.core.mark_concurrent()
-                self._start(ConcurrentAttempt(worker, *step[1:]))
-                del step  # do not keep the payload alive after the job
+                self._start(ConcurrentAttempt(worker, *details))
+                del details  # do not keep the payload alive after the job
                 await asyncio.sleep(0)
             else:
-                return worker._step_attempt(*step)
+                return worker._step_attempt(kind, *details)
 
     async def _fire(self, *step: Any) -> None:
         worker = self.worker

@@ -25,6 +25,7 @@ class Client(NamedTuple):
 
 
 def _is(value: Any, module: str, *names: str) -> bool:
+    """isinstance() for the classes `names` of a module, which may not have been imported."""
     loaded = sys.modules.get(module)
     return any(isinstance(value, getattr(loaded, name, ())) for name in names)
 
@@ -80,9 +81,11 @@ def _driver_client(connection: Any) -> Client:
     if _is(connection, "sqlite3", "Connection"):
         return Client("sqlite", "qmark", partial(_execute_sqlite, connection))
     if _is(connection, "asyncpg", "Connection"):  # also true for a pool's proxy
-        return Client("postgresql", "numeric", partial(_execute_asyncpg, connection), True)
+        return Client("postgresql", "numeric", partial(_execute_asyncpg, connection), is_async=True)
     if _is(connection, "psycopg", "AsyncConnection"):
-        return Client("postgresql", "format", partial(_execute_async_psycopg, connection), True)
+        return Client(
+            "postgresql", "format", partial(_execute_async_psycopg, connection), is_async=True
+        )
     if _is(connection, "psycopg", "Connection"):
         cursor = partial(connection.cursor, row_factory=sys.modules["psycopg.rows"].tuple_row)
         return Client("postgresql", "format", partial(_execute, cursor))
@@ -110,7 +113,7 @@ def identity_of(connection: Any) -> Any:
 
 
 def values_of(rows: Iterable[Any]) -> list[bytes | None]:
-    """Flattens the rows into the form that a native view expects."""
+    """Flattens the rows into the form that the C extension expects (see _view.py)."""
     return [
         value if value is None or isinstance(value, bytes) else str(value).encode()
         for row in rows

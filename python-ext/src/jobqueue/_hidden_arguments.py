@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""The hidden arguments of Django and Celery tasks (rule P4)."""
+"""Keeps the hidden arguments of a Django or Celery task out of its stored errors and log.
+
+An argument that operators must not see can still appear in an exception's message. Before the task
+runs, its strings are therefore registered with the C library, which masks them in what it stores.
+"""
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -9,7 +13,7 @@ from ._core import Job
 
 
 def mask_values(job: Job, values: Iterable[Any]) -> None:
-    """Has the strings in the values masked in the job's stored error and log, outermost first."""
+    """Registers the strings at any depth, outermost first, until the library accepts no more."""
     pending, visited = list(values), set()
     for value in pending:  # the list grows
         if isinstance(value, str):

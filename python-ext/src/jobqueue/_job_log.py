@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Copies the application's default log, and that of listed loggers, to the running job's log."""
+"""Copies what a job writes through `logging` to the job's own log, which is stored with the job.
+
+A worker's JobLog adds a JobLogHandler to the root logger and to those in the option job_loggers.
+Each Attempt sets one of the two variables below, which tell the handler whose records it sees.
+"""
 from __future__ import annotations
 
 import copy
@@ -31,8 +35,8 @@ class JobLogHandler(logging.Handler):
     def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
         self.logger = logger
-        self.copies_forwarded = False
-        self._notified_attempt: tuple[str, int] | None = None  # the id and fence of its job
+        self.copies_forwarded = False  # whether to copy even if _is_forwarding()
+        self._notified_attempt: tuple[str, int] | None = None  # the last one told of missing lines
 
     def emit(self, record: logging.LogRecord) -> None:
         if not (job := _job_of(record)):
@@ -62,7 +66,7 @@ def _job_of(record: logging.LogRecord) -> Job | None:
 
 
 def _is_forwarding(handler: logging.Handler) -> bool:
-    """The handlers behind such a handler are unknown, and may redact the record."""
+    """Whether the handler passes records on to unknown handlers, which may redact them."""
     module = sys.modules.get("logging.handlers")
     return module is not None and isinstance(handler, (module.QueueHandler, module.MemoryHandler))
 

@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""For JobTester: makes the pushes through Queue.using() roll back on a memory store.
+"""Test support for JobTester: makes the pushes through Queue.using() roll back on a memory store.
 
-The store takes each push at once, under a label. Before the next use of the Queue, the writes of
-the labels that have been rolled back are undone.
+In production, queue.using(connection).push(...) is part of the application's SQL transaction. A
+store in memory cannot join one, so this module imitates the effect:
+
+1. Each such push gets a number, its label, and is stored at once under that label.
+2. A RollbackDetector watches the transaction that is open on the connection.
+3. Before each later use of the Queue, the writes of the labels that were rolled back are undone.
 """
 from __future__ import annotations
 
@@ -45,7 +49,9 @@ class MemoryTransactions:
     def check(self) -> None:
         """Undoes the pushes that have been rolled back."""
         with self._lock:
-            for label in () if self._is_writing else self._detector.take_rolled_back():
+            if self._is_writing:
+                return
+            for label in self._detector.take_rolled_back():
                 self._administer("undo_writes", label)
                 self.rolled_back.add(label)
 
@@ -74,17 +80,20 @@ class _View:
         self._queue = queue
         self._is_async = client_of(connection).is_async
         is_mock = type(connection).__module__ == "unittest.mock"
+        # For an async connection, this function may return an awaitable.
         self._watch: Any = (lambda label: None) if is_mock else partial(detector.watch, connection)
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._queue, name)
         if name in PUSH_METHODS:
             return partial(self._push, value)
-        return partial(self._apush, value) if name.removeprefix("a") in PUSH_METHODS else value
+        if name.removeprefix("a") in PUSH_METHODS:  # apush() and so on
+            return partial(self._apush, value)
+        return value
 
     @contextmanager
     def _new_label(self) -> Iterator[int]:
-        self._queue._store_committed()  # those pushes must not get the label
+        self._queue._store_committed()  # earlier pushes that waited for a commit get no label
         token = current_label.set(next(_labels))
         try:
             yield current_label.get()

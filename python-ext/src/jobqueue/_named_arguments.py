@@ -62,6 +62,8 @@ def apply_edits(
 ) -> tuple[list[Any], dict[str, Any]]:
     """Returns the call with the new values of "$edits". Raises ValueError if one does not fit."""
     args, kwargs = deepcopy(args), deepcopy(kwargs)
+
+    # Maps the name of each argument to the list or dict that holds it, and its index or key there.
     # A producer that lacks the task has named the arguments by their positions.
     places: dict[str, tuple[Any, Any]] = {
         name: (args, i) for each in (POSITIONS, names) for i, name in enumerate(each[: len(args)])
@@ -70,6 +72,7 @@ def apply_edits(
     for name, (holder, key) in list(places.items()):
         if type(holder[key]) is dict:
             places |= {f"{name}.{inner}": (holder[key], inner) for inner in holder[key]}
+
     for name, value in edits.items():
         if name not in places:
             raise ValueError(f'the task no longer has the edited argument "{name}"')
@@ -105,7 +108,10 @@ def is_celery_signature(value: dict[Any, Any]) -> bool:
 
 
 def _copy(value: Any, is_element: bool = False) -> Any:
-    """Compares exact types where a subclass, such as Secret, may be serialized in its own way."""
+    """Returns the value as operators see it, or _OMITTED.
+
+    It compares exact types where a subclass, such as Secret, may be serialized in its own way.
+    """
     kind = type(value)
     if kind is int:
         return value if -(2**63) <= value < 2**63 else _copy(Decimal(value))

@@ -1,8 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""For JobTester: finds out whether the transaction of a push was rolled back.
+"""Test support for JobTester: finds out whether the transaction of a push was rolled back.
 
-A connection is often closed before the test asserts, and an async one cannot be queried from a
-synchronous assertion. Each client therefore needs its own way. A push is identified by a label.
+_memory_transactions.py passes watch() the connection of each push, with a number that identifies
+the push, its label. A connection is often closed before the test asserts, and an async one cannot
+be queried from a synchronous assertion. Each database client therefore needs its own method:
+
+    sqlite3, asyncpg  Observe the COMMIT, ROLLBACK and SAVEPOINT statements of the connection.
+    SQLAlchemy        Translate its transaction events to those statements.
+    psycopg           Note the transaction's id, and ask for its status on another connection.
+    MySQL             Insert the label into a temporary table, and see whether the row disappears.
 """
 from __future__ import annotations
 
@@ -12,7 +18,7 @@ import weakref
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, closing, suppress
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from ._connections import _execute, _in_transaction, _is, _is_django, client_of, values_of
@@ -21,10 +27,16 @@ _CREATE = "CREATE TEMPORARY TABLE IF NOT EXISTS jobqueue_test_pushes (id INTEGER
 _INSERT = "INSERT INTO jobqueue_test_pushes VALUES (%s)"
 # Only a row shows the transaction id of a savepoint. xmin lacks the upper 32 bits.
 _INSERT_POSTGRESQL = _INSERT + " RETURNING (txid_current() >> 32 << 32) + xmin::text::bigint"
+# Captures the verb of a transaction control statement, and the savepoint's name if it has one.
 _CONTROL = re.compile(
     r"\s*(commit|end|savepoint|release|rollback)\b(?:\s+(?:transaction|work|to|savepoint)\b)*"
     r"[\s\"'`]*(\w*)"
 )
+
+
+class _Savepoint(NamedTuple):
+    name: str
+    labels_before: int
 
 
 class _Transaction:
@@ -33,25 +45,38 @@ class _Transaction:
     def __init__(self, rolled_back: list[int]) -> None:
         self.labels: list[int] = []
         self.may_have_committed = False
-        self._savepoints: list[tuple[str, int]] = []  # the name, and the number of labels before
+        self._savepoints: list[_Savepoint] = []
         self._rolled_back = rolled_back
 
     def observe(self, sql: str) -> None:
         match = _CONTROL.match(sql.lower())
         verb, name = match.groups() if match else ("", "")
         self.may_have_committed = verb == "release"  # SQLite needs no BEGIN before a savepoint
-        # An unknown savepoint is older than all labels.
-        index = max((i for i, each in enumerate(self._savepoints) if each[0] == name), default=-1)
+
         if verb == "savepoint":
-            self._savepoints.append((name, len(self.labels)))
+            self._savepoints.append(_Savepoint(name, labels_before=len(self.labels)))
         elif verb == "release":
-            del self._savepoints[max(index, 0) :]
+            del self._savepoints[self._find_savepoint(name) or 0 :]
         elif verb == "rollback":
-            kept = self._savepoints[index][1] if index >= 0 else 0
-            self._rolled_back += self.labels[kept:]
-            del self.labels[kept:], self._savepoints[index + 1 :]
-        elif verb:
-            del self.labels[:], self._savepoints[:]
+            self._roll_back_to(self._find_savepoint(name))
+        elif verb in ("commit", "end"):
+            self.labels.clear()
+            self._savepoints.clear()
+
+    def _find_savepoint(self, name: str) -> int | None:
+        """Returns None for an empty name, and for a savepoint from before the first push."""
+        indexes = [index for index, each in enumerate(self._savepoints) if each.name == name]
+        return max(indexes, default=None)
+
+    def _roll_back_to(self, savepoint_index: int | None) -> None:
+        if savepoint_index is None:
+            kept = 0
+            self._savepoints.clear()
+        else:
+            kept = self._savepoints[savepoint_index].labels_before
+            del self._savepoints[savepoint_index + 1 :]
+        self._rolled_back += self.labels[kept:]
+        del self.labels[kept:]
 
 
 class RollbackDetector:
@@ -92,9 +117,12 @@ class RollbackDetector:
             self._watch_sqlalchemy(db, label)
         elif _is(db, "asyncpg", "Connection"):
             self._watch_asyncpg(db, label)
+        elif client_of(db).driver == "sqlite":
+            self._watch_sqlite(db, label)
+        elif client_of(db).driver == "mysql":
+            self._watch_mysql(db, label)
         else:
-            others = {"sqlite": self._watch_sqlite, "mysql": self._watch_mysql}
-            others.get(client_of(db).driver, self._watch_psycopg)(db, label)
+            self._watch_psycopg(db, label)
         return None
 
     def _watch_sqlalchemy(self, db: Any, label: int) -> None:
@@ -139,7 +167,7 @@ class RollbackDetector:
         self._watched[db].labels.append(label)
 
     def _watch_asyncpg(self, db: Any, label: int) -> None:
-        """Its query loggers are called too late, after the statement's caller has continued."""
+        """Wraps execute(), because asyncpg calls query loggers after the caller has continued."""
         if (pid := db.get_server_pid()) not in self._watched:
             transaction = self._watched[pid] = _Transaction(self._rolled_back)
             cls = sys.modules["asyncpg"].Connection

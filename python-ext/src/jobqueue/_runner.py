@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Calls application code, synchronous or async, in a way that a timeout can interrupt."""
+"""Calls application code, synchronous or async, in a way that a timeout can interrupt.
+
+A worker runs handlers, listeners and hooks through its Runner. A timeout raises an exception in
+synchronous code, but only inside core.call(), so that it never hits the worker's own code. Async
+code is cancelled instead. Each call returns (True, result) or (False, exception).
+"""
 from __future__ import annotations
 
 import asyncio
@@ -37,7 +42,7 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
 def _run_in_executor(
     runner: Callable[[], Runner | None], run: Callback, executor: Any, func: Callback, *args: Any
 ) -> Any:
-    """Notes a cancelled call, which keeps running in its thread."""
+    """Wraps loop.run_in_executor() to notice a cancelled call, which keeps running in a thread."""
 
     def done(future: asyncio.Future[Any]) -> None:
         if future.cancelled() and (owner := runner()):
@@ -61,11 +66,11 @@ class Runner:
 
     def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """Returns (True, result) or (False, exception), after awaiting an async function."""
-        pair = self._core.call(function, args)
+        ok, value = self._core.call(function, args)
         try:
-            return self.complete(pair[1]) if pair[0] else pair
+            return self.complete(value) if ok else (False, value)
         finally:
-            del pair  # avoids a reference cycle through the exception's traceback
+            del value  # avoids a reference cycle through the exception's traceback
 
     def complete(self, result: Any) -> tuple[bool, Any]:
         """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
@@ -169,20 +174,20 @@ class Runner:
     async def acall(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """call() for code that already runs on the event loop."""
         pid = os.getpid()
-        pair: tuple[bool, Any] = self._core.call(function, args)
+        ok, value = self._core.call(function, args)
         try:
-            if pair[0] and is_awaitable(pair[1]):
-                pair = (True, await await_result(pair[1]))
-            elif pair[0]:
-                check_result(pair[1])
+            if ok and is_awaitable(value):
+                value = await await_result(value)
+            elif ok:
+                check_result(value)
         except BaseException as error:  # must not affect the other jobs
-            pair = (False, error)
+            ok, value = False, error
         try:
             if os.getpid() != pid:  # a process forked by the application has returned
-                exit_fork(None if pair[0] else pair[1])
-            return pair
+                exit_fork(None if ok else value)
+            return ok, value
         finally:
-            del pair
+            del value
 
     async def afire(
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False

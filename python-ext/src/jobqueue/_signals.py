@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Keeps a job's signal handlers from affecting other jobs (rule D7).
+"""Keeps the Unix signal handlers that a job installs from affecting later jobs in its process.
 
-The library restores timers, the signal mask and the handlers that the kernel knows. Python has its
-own table of handlers, which is restored here.
+The C library restores timers, the signal mask and the handlers that the kernel knows. Python has
+its own table of handlers, which is restored here.
 """
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def restore(core: _core.Worker, saved: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 def enable_traces(core: _core.Worker) -> None:
-    """Lets the library take a stack trace when this child is killed or crashes (rule I6)."""
+    """Lets the library take a stack trace when this child is killed or crashes."""
     # Valgrind reserves the last real-time signal, and macOS has none.
     number = getattr(signal, "SIGEMT", None) or signal.SIGRTMAX - 1
     reader, writer = os.pipe()
@@ -58,7 +58,7 @@ def enable_traces(core: _core.Worker) -> None:
 def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:
     """Lets the signal handlers of a child raise only in application code.
 
-    Elsewhere, an exception would lose the job that the child is starting or settling. The
+    Elsewhere, an exception would lose the job that the child is starting or finishing. The
     `inherited` handlers of the signals in `ignored` are not in effect, and must stay that way.
     """
     for number, before, handler in zip(_SIGNALS, inherited, handlers(), strict=True):

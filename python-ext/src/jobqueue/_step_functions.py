@@ -1,5 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""Decides from their signatures how the function and the undo of a step are called."""
+"""Decides from their signatures which arguments the function and the undo of a step receive.
+
+job.step() (see steps.py) calls a function and stores its result. The step's undo is a second
+function, which reverses the first. Either can ask for the Step object as its first argument:
+
+    def export(step: Step[int], path): ...  # by annotation; int is the type of step.cursor
+    lambda step: ...                        # by name, if the caller gave no argument for it
+
+Apart from that, an undo takes either the arguments of the step's function or none.
+"""
 from __future__ import annotations
 
 import inspect
@@ -19,17 +28,22 @@ class StepFunction:
         if not callable(function):
             raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
         self.name, self.function, self.args, self.kwargs = name, function, args, kwargs
-        self.cursor: Conversion | None = None  # set if the function receives the Step
+        # Converts step.cursor, the saved position. It is None unless the function takes the Step.
+        self.cursor: Conversion | None = None
+
         self._signature: inspect.Signature | None = None
         self._scope = Scope(function if isinstance(function, type) else step_class)
         if not isinstance(function, type):
             with suppress(ValueError):  # some built-in functions have no signature
                 self._signature, self._scope = signature(function), function_scope(function)
         parameters = self._signature.parameters if self._signature else None
-        self._first = next(iter(parameters.values())) if parameters else None
+        self._first_parameter = next(iter(parameters.values())) if parameters else None
+
         annotation = None
         with suppress(TypeError):  # for example, a class that only type checkers import
-            annotation = self._first and self._scope.evaluate(self._first.annotation)
+            annotation = self._first_parameter and self._scope.evaluate(
+                self._first_parameter.annotation
+            )
         if (typing.get_origin(annotation) or annotation) is step_class:
             self._pass_step(*typing.get_args(annotation))
         elif self._has_plain_step_parameter() and self._mismatch():
@@ -46,14 +60,20 @@ class StepFunction:
         return Conversion(f'step "{self.name}"', "result", declared, self._scope)
 
     def prepare_as_undo(self, forward: StepFunction | None, may_be_async: bool) -> None:
-        """Raises TypeError before the step has any effect if its undo could not be called."""
+        """Raises TypeError before the step has any effect if its undo could not be called.
+
+        `forward` is the function that this one reverses, or None for a call of child jobs.
+        """
         role = f'the undo of the step "{self.name}"'
         reject_generator(self.function, role)
         if is_async(self.function) and not may_be_async:
             raise TypeError(f"{role} is async; await astep(), acall() or acall_all()")
-        # One argument would fit `lambda step: ...`, but it was given for another parameter.
-        if self._has_plain_step_parameter() and not (forward and forward._has_step_argument()):
+
+        # `lambda step: ...` gets the Step, unless `step` is an ordinary parameter of `forward`.
+        is_ordinary_parameter = forward is not None and forward._has_step_argument()
+        if self._has_plain_step_parameter() and not is_ordinary_parameter:
             self._pass_step()
+
         if mismatch := self._mismatch():
             self.args, self.kwargs = (), {}
             if self._mismatch():
@@ -64,14 +84,19 @@ class StepFunction:
         self.cursor = Conversion(f'step "{self.name}"', "cursor", cursor_type, self._scope)
 
     def _has_plain_step_parameter(self) -> bool:
-        """A default supplies the parameter too, as in `lambda step=step: ...` in a loop."""
-        first = self._first
+        """Whether the first parameter is `step`, with no annotation, default or keyword value."""
+        first = self._first_parameter
         if first is None or first.name != "step" or "step" in self.kwargs:
             return False
         return first.annotation is first.empty and first.default is first.empty
 
     def _has_step_argument(self) -> bool:
-        return bool(self._first and self._first.name == "step" and self.args and not self.cursor)
+        return bool(
+            self._first_parameter
+            and self._first_parameter.name == "step"
+            and self.args
+            and not self.cursor
+        )
 
     def _mismatch(self) -> str | None:
         """Returns why the arguments do not fit the parameters, or None."""

@@ -1,5 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""Computes push options from a task's declaration and arguments, for native and Django tasks."""
+"""Computes the push options of a call from its task's decorator and its arguments.
+
+    @task(unique="order", group="shop", tags=["user:{user}"])
+    def ship(order, shop, user): ...
+
+For ship.delay(1, 2, 3), the unique key is the task's name followed by ":1", the group is "shop:2"
+and the tag is "user:3". With unique=True, the key has a hash of all arguments. The other options
+are the same for every call.
+"""
 from __future__ import annotations
 
 import hashlib
@@ -34,20 +42,27 @@ class DeclaredPush:
         tags = options.pop("tags", None)
         if (debounce := options.pop("debounce", None)) is not None:
             self._debounce(debounce)
+
         unique = None if isinstance(self._unique, bool) else self._unique
         checked = {**self.fixed, "unique": unique, "group": self._group}
         _core.validate_task(task, checked | ({"tags": tags} if tags else {}), {})
         self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
+
+        # Pairs of an option and the parameter that it names.
         used = [("unique", unique), ("group", self._group)]
         used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
         self.uses_arguments = any(name is not None for _, name in used)
-        if not any(p.kind is Parameter.VAR_KEYWORD for p in self._parameters.values()):
-            for option, name in used:
-                if name is not None and name not in self._parameters:
-                    raise ValueError(
-                        f'{option}: the task "{task}" has no parameter "{name}"; its parameters '
-                        f"are {', '.join(self._parameters) or 'none'}"
-                    )
+        for option, name in used:
+            if name is not None:
+                self._require_parameter(option, name)
+
+    def _require_parameter(self, option: str, name: str) -> None:
+        takes_any_name = any(p.kind is Parameter.VAR_KEYWORD for p in self._parameters.values())
+        if name not in self._parameters and not takes_any_name:
+            raise ValueError(
+                f'{option}: the task "{self._task}" has no parameter "{name}"; its parameters '
+                f"are {', '.join(self._parameters) or 'none'}"
+            )
 
     def _debounce(self, delay: Any) -> None:
         if other := self.fixed.keys() & {"delay", "on_duplicate"}:
@@ -65,7 +80,7 @@ class DeclaredPush:
         encode_default: Callable[[str, Any], Any],
         overrides: dict[str, Any],
     ) -> dict[str, Any]:
-        """Returns the options for a call with these stored arguments. `overrides` come first."""
+        """Returns the options for a call with these stored arguments. `overrides` prevail."""
 
         def value_of(name: str) -> Any:
             parameter = self._parameters.get(name)
@@ -73,7 +88,7 @@ class DeclaredPush:
                 return arguments.get(name)
             return None if parameter.default is None else encode_default(name, parameter.default)
 
-        def plain(option: str, value: Any) -> Any:
+        def reject_secret(option: str, value: Any) -> Any:
             if CIPHERTEXT.search(repr(value)):
                 raise ValueError(
                     f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '
@@ -82,7 +97,7 @@ class DeclaredPush:
             return value
 
         def key(option: str, name: str) -> Any:
-            value = plain(option, value_of(name))
+            value = reject_secret(option, value_of(name))
             if isinstance(value, bool) or not isinstance(value, (str, int)):
                 raise ValueError(
                     f'{option}: the argument "{name}" of the task "{self._task}" must be '
@@ -94,14 +109,18 @@ class DeclaredPush:
         if "at" in overrides and "delay" not in overrides:
             options.pop("delay", None)
         if self._unique and "unique" not in options:
-            name = self._unique
-            value = _digest(plain("unique", arguments)) if name is True else key("unique", name)
+            if self._unique is True:
+                value = _digest(reject_secret("unique", arguments))
+            else:
+                value = key("unique", self._unique)
             options["unique"] = f"{self._task}:{value}"
         if self._group is not None and "group" not in options:
             options["group"] = f"{self._group}:{key('group', self._group)}"
         if self._tags and "tags" not in options:
             tags = [
-                _PLACEHOLDER.sub(lambda match: _tag_text(plain("tags", value_of(match[1]))), tag)
+                _PLACEHOLDER.sub(
+                    lambda match: _tag_text(reject_secret("tags", value_of(match[1]))), tag
+                )
                 for tag in self._tags
             ]
             options["tags"] = list(filter(None, map(_storable_tag, tags)))
@@ -109,7 +128,7 @@ class DeclaredPush:
 
 
 def _storable_tag(tag: str) -> str:
-    """A push must not fail because of what a customer has typed."""
+    """Cleans and shortens a tag, so that a push cannot fail because of what a user has typed."""
     encoded = _INVALID_IN_TAG.sub(" ", tag).encode(errors="replace")
     return encoded[:_MAX_TAG_BYTES].decode(errors="ignore").strip(" ")
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Rolls back the transactions that application code leaves open (rule D7).
+"""Rolls back the transactions that application code leaves open.
+
+A worker's process runs many jobs on the same connections, so such a transaction would keep its
+locks and take in the writes of later jobs. A subclass of _Client for each database library finds
+and ends it. Transactions, at the end of this file, decides when to do so.
 
 Only Django's connections and those passed to Worker.add_connection() are checked. The state comes
 from the client library, which is looked up in sys.modules and never imported.
@@ -64,7 +68,8 @@ class _Sqlite(_Client):
 
     def is_closed(self) -> bool:
         try:
-            return bool(self.db.total_changes < 0)
+            _ = self.db.total_changes  # sqlite3 has no `closed`, but this raises then
+            return False
         except sys.modules["sqlite3"].ProgrammingError:
             return True
 
@@ -321,8 +326,9 @@ class Transactions:
 
     def __init__(self) -> None:
         self.concurrent_jobs = 0  # running now
-        self.overlapped = False  # so an open transaction may be that of another job
-        self.named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}  # by id
+        self.overlapped = False  # jobs ran at once, so a transaction may be that of another job
+        # The connections of add_connection() by id(): a class, and a function that returns each.
+        self.named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}
         self._recent: list[Any] = []  # keeps new connections alive until they have been checked
         # The ids of the connections that were in a transaction before the first job, and have not
         # been seen idle since. The caller of an inline worker or child.started began it.

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Converts the values that the extension module does not read itself. It must not import _core."""
+"""Conversions that are easier in Python than in C, which the extension module calls.
+
+Most are between datetime and jobq_timestamp, the C struct for a time in a payload. That has a UTC
+offset in seconds, and a zone such as "Europe/Paris", "abbr=CET" or "". Because the extension
+imports this module, it must not import _core.
+"""
 from __future__ import annotations
 
 import contextlib

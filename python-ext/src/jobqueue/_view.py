@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""The result of Queue.using(): a view whose pushes run on the application's connection."""
+"""The result of Queue.using(connection): a view whose pushes join the application's transaction.
+
+The C library composes the SQL of a push, and calls View._execute() to run each statement on the
+application's connection. That callback is synchronous. For an async connection, View.call()
+therefore runs the library in a thread, which hands each statement back to the event loop.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -62,7 +67,7 @@ class View:
         return f"<view of {self._queue!r}>"
 
     def native(self) -> _core.Queue:
-        """Returns a new native view. Each call needs its own, because calls can overlap."""
+        """Returns a C queue that calls _execute(). Pushes can overlap, so each needs its own."""
         return self._queue._view(
             self._execute,
             placeholders_of(self._client.paramstyle),
@@ -102,6 +107,7 @@ class View:
     asignal: Any = Queue.asignal
 
     def _thread(self, purpose: str) -> View:
+        """Makes Queue's async methods use call() below, instead of the Queue's own thread."""
         return self
 
     async def call(self, function: Callable[[], R], undo: None = None) -> R:

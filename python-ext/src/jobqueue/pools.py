@@ -28,7 +28,9 @@ def run_pools(pools: Pools, run: Callable[[str, list[str], dict[str, Any]], int]
     checked = _read(pools)
     _process.flush_output()
     selected, result = _core.start_pools([name for name, _, _ in checked])
-    return run(*checked[result]) if selected else result
+    if selected:  # this process is that of one pool, and the result is its index
+        return run(*checked[result])
+    return result
 
 
 def _read(pools: Pools) -> list[tuple[str, list[str], dict[str, Any]]]:

@@ -1,5 +1,22 @@
 # SPDX-License-Identifier: MIT
-"""The methods of Job for durable steps (doc/guides/steps.md), and the class Step."""
+"""The methods of Job for durable steps (doc/guides/steps.md), and the class Step.
+
+    payment = job.step("charge", charge, order, undo=refund)
+    job.sleep("cool-off", 3600)
+
+A step is a named part of a handler whose outcome is stored. To wait or to retry a step, the job is
+suspended: Suspended ends this run of the handler. The next run starts from the top, and finished
+steps return their stored results. An undo reverses its step if the job gives up or is cancelled.
+
+A step with a function has three stages:
+
+1. Step._begin() asks the C library for the step's state, an _Outcome.
+2. _execute() calls the function or the undo if that state asks for it, and stores what happened.
+3. Step._result_of() returns the stored result, or raises the stored failure.
+
+The _prepare_*() methods return the blocking write as a function, which async code runs in a thread.
+Sleeps, waits for signals and calls of child jobs use _Wait. The public methods are in StepMethods.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -74,7 +91,11 @@ class _DjangoTask(Protocol):
 
 
 class _Outcome(NamedTuple):
-    """The library's jobq_step."""
+    """The state of a step, as the C library's struct jobq_step describes it.
+
+    The states "running" and "undo" tell the caller to run the step's function or its undo. `handle`
+    identifies the step in later calls of the library.
+    """
 
     state: str
     handle: int = 0
@@ -184,7 +205,7 @@ def has_running_steps(job: Job) -> bool:
 
 
 async def let_running_steps_finish(job: Job) -> None:
-    """Precedes settling, and any exception of a step that ends a gather() or a TaskGroup."""
+    """Call this before the run ends, and before a step's exception can end a gather()."""
     while running := _Run.of(job).running:
         await asyncio.wait(running)
 
@@ -539,11 +560,12 @@ def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type:
     conversion = Conversion(subject, "value", type, Scope(Step))
 
     def finish(reply: Any) -> Any:
-        outcome = _unless_suspended(names[0], reply[0])
+        fields, signal_index = reply
+        outcome = _unless_suspended(names[0], fields)
         if outcome.state == "timed_out":
             _Run.of(job).branches.note_failure(outcome.handle)
             raise SignalTimedOut(f"the {subject} did not arrive in time")
-        return names[reply[1]], conversion.decode(outcome.value)
+        return names[signal_index], conversion.decode(outcome.value)
 
     return _Wait(job, names[0], lambda: job._wait_for(names, _not_negative(timeout)), finish)
 
@@ -608,6 +630,14 @@ def _call(
         results = _child_results(messages, outcomes)
         return results[0] if is_single else {key: results[key] for key in keys if key in results}
 
+    prepared = tuple(messages.values())
+    identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
+    options = dict(options)
+    within = _not_negative(options.pop("within", None))
+    step: Step[Any] = Step(job, name, options, None, undo, is_async)
+    step._decode_result = decode
+    undoable = step if undo else None
+
     def begin() -> _Outcome:
         fields, each = job._call(name, prepared, identity, within, step._options, undoable)
         outcomes = [_Outcome(*child) for child in each]
@@ -620,18 +650,11 @@ def _call(
         results = decode(outcome.result)
         return results if is_mapping or is_single else list(results.values())
 
-    prepared = tuple(messages.values())
-    identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
-    options = dict(options)
-    within = _not_negative(options.pop("within", None))
-    step: Step[Any] = Step(job, name, options, None, undo, is_async)
-    step._decode_result = decode
-    undoable = step if undo else None
     return _Wait(job, name, begin, finish, undoable)
 
 
 class StepMethods:
-    """A part of Job."""
+    """The step methods, which add_methods() copies to Job."""
 
     __slots__ = ()
 

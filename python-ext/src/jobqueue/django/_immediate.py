@@ -1,6 +1,15 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
-"""Runs steps and child jobs in place on Django's immediate backend. Nothing waits or is retried."""
+"""Provides `context.job` under Django's ImmediateBackend, which runs a task during enqueue().
+
+Projects use that backend in development and tests. It has no store, so ImmediateJob imitates the
+Job of a task that has durable steps (see jobqueue/steps.py):
+
+- A step or a child job runs at once, and is not retried.
+- A sleep returns at once, and a wait for a signal times out.
+- A failed step runs its undo, the function that reverses it. If the task does not catch the
+  failure, the undos of the earlier steps run too, newest first.
+"""
 from __future__ import annotations
 
 import itertools
@@ -56,12 +65,17 @@ for _package in packages:
     _package.signals.task_finished.connect(_finish_task)
 
 
-def _stored(value: Any) -> _Outcome:
+def _done_with(value: Any) -> _Outcome:
+    """Converts the value as storing it would, so that the task sees what it does in a worker."""
     return _Outcome("done", value=decode(encode(value)))
 
 
 class ImmediateJob(StepMethods):
-    """Has the id and the step methods of a Job, and replaces their native parts."""
+    """Has the id and the step methods of a Job.
+
+    StepMethods calls the methods from _step_begin() to _commit(), and _call(). A real Job has them
+    in C, where they read and write the store. A handle is the number of a step that has begun.
+    """
 
     attempt = 1
     _worker = None
@@ -91,11 +105,11 @@ class ImmediateJob(StepMethods):
             self._undos[handle] = step, undo._replace(has_result=True, result=result)
 
     def _step_done(self, handle: int, value: Any) -> _Outcome:
-        self._keep_result(handle, _stored(value).value)
-        return _stored(value)
+        self._keep_result(handle, _done_with(value).value)
+        return _done_with(value)
 
     def _step_checkpoint(self, handle: int, value: Any) -> _Outcome:
-        return _stored(value)
+        return _done_with(value)
 
     def _step_done_without_result(self, handle: int, reason: bytes) -> _Outcome:
         return _Outcome("done", error_message=reason.decode())
@@ -121,7 +135,8 @@ class ImmediateJob(StepMethods):
         """Runs the pending undos, newest first. Raises UndoFailed at the first one that fails."""
         self._is_undoing = True
         while self._undos:
-            self._run_undo(*self._undos.popitem()[1])
+            _, (step, begun) = self._undos.popitem()
+            self._run_undo(step, begun)
 
     def _run_undo(self, step: Step[Any], begun: _Outcome) -> None:
         try:
@@ -151,17 +166,19 @@ class ImmediateJob(StepMethods):
     def _call(
         self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
     ) -> Any:
+        """Runs child jobs, and returns the outcome of the whole call and that of each child."""
         children = [self._run_child(message) for message in messages]
         states = {child.state for child in children}
         self._has_failed_step |= "failed" in states
         if "done" in states:
             self._keep_result(self._step_begin(name, options, undoable).handle, children)
-        return next((c for c in children if c.state == "failed"), _Outcome("done")), children
+        failures = (child for child in children if child.state == "failed")
+        return next(failures, _Outcome("done")), children
 
     def _run_child(self, message: Any) -> _Outcome:
         child: Any = ImmediateJob(str(uuid.uuid4()), self._alias)
         try:
-            return _stored(child._run_task(message))
+            return _done_with(child._run_task(message))
         except Exception as error:
             reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
             text = ": ".join(describe_error(error)[:2])
@@ -179,12 +196,13 @@ class ImmediateJob(StepMethods):
             del _running[self.id]
 
     def _call_task(self: Any, message: Any) -> Any:
-        payload = decode(encode(message[1])) or {}
+        name, payload = message[:2]
+        payload = decode(encode(payload)) or {}
         if isinstance(message, TaskMessage):
             value = message.task.run(self, payload)
             value = async_to_sync(await_result)(value) if is_awaitable(value) else value
             return message.task._arguments.encode_result(value)
-        task = import_string(message[0]).using(backend=self._alias)
+        task = import_string(name).using(backend=self._alias)
         args, kwargs = payload.get("args", []), payload.get("kwargs", {})
         if task.takes_context:
             result = update(new_result(task, self.id, args, kwargs, self._alias), worker_ids=[""])

@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
-"""The queues of native tasks under Django's immediate and dummy backends."""
+"""Makes the delay() of a @jobqueue.task follow Django's ImmediateBackend and DummyBackend.
+
+Projects choose these backends in development and tests, but they handle only Django's own tasks.
+default_queue() therefore returns a queue in memory, which runs each job during its push (immediate)
+or only keeps it (dummy).
+"""
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -53,11 +58,14 @@ class _ImmediateQueue(DjangoThreadQueue):
         return self._run_ready(super()._create_flow(flow.map_jobs(_job_without_delay)))
 
     def _run_ready(self, result: Any) -> Any:
-        if is_loop_running():  # where Django forbids queries
+        """Runs all ready jobs, and passes on `result`, the return value of the push."""
+        if is_loop_running():  # Django forbids queries on an event loop
             with ThreadPoolExecutor(1) as thread:
                 context = copy_context()
                 return thread.submit(lambda: context.run(self._run_ready, result)).result()
-        while job := self._reserve_any() or self._reserve_any():  # the first may advance a flow
+
+        # A reservation that finds nothing may make the next job of a chain or batch ready.
+        while job := self._reserve_any() or self._reserve_any():
             self._run(job)
         return result
 
@@ -79,13 +87,15 @@ class _ImmediateQueue(DjangoThreadQueue):
             log_exception(f'the task "{job.name}"', error)
             running.failure = error
         job.fail(running.failure, undo=False)
-        hook, info = task and task.options.get("failed"), self.find(job.id)
+
+        hook = task.options.get("failed") if task else None
+        info = self.find(job.id)
         if hook and info and info.state is State.DEAD:
             _call(hook, info, recorded_error(info))
 
 
 class _ReservedJob(ImmediateJob):
-    """Adds the attributes and flow methods of a stored job. Nothing would deliver it again."""
+    """The Job that the task gets. It forwards to the stored job, but cannot be run again."""
 
     def __init__(self, job: Job) -> None:
         super().__init__(job.id, "default")
@@ -123,4 +133,5 @@ def _without_delay(options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _job_without_delay(job: Any) -> Any:
+    """`job` is a tuple of a name, a payload and possibly options."""
     return (*job[:2], *map(_without_delay, job[2:]))

@@ -121,6 +121,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
         result = new_result(task, job.id, args, kwargs, alias)
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
+
+    # Prefer the time that enqueue() returned, unless the context may come from another job.
     enqueued_ms = str(job.context.get(ENQUEUED_MS))
     is_inherited = job.flow_id or "$rerun_of" in job.context
     if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):
@@ -153,15 +155,18 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
     )
 
 
+def _is_failure(info: JobInfo, attempt: dict[str, Any]) -> bool:
+    if attempt["outcome"] not in ("done", "released", "stopped", "edited"):
+        return True
+    # The entry that records a cancellation also counts.
+    last_message = info.last_error["message"] if info.last_error else ""
+    is_last = attempt is info.history[-1]
+    return info.reason == "cancelled" and is_last and attempt["message"] == last_message
+
+
 def _errors(info: JobInfo) -> list[Any]:
     """One TaskError per failed attempt. Only the last error's traceback is never shortened."""
-    message = info.last_error["message"] if info.last_error else ""
-    failures = [
-        e
-        for e in info.history
-        if e["outcome"] not in ("done", "released", "stopped", "edited")
-        or (info.reason == "cancelled" and e is info.history[-1] and e["message"] == message)
-    ]
+    failures = [attempt for attempt in info.history if _is_failure(info, attempt)]
     if failures and info.last_error and info.last_error["trace"]:
         failures[-1] = {**failures[-1], **info.last_error}
     texts = [(e["class"], _traceback(e)) for e in failures]
