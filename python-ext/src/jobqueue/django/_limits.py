@@ -22,7 +22,8 @@ def store_limits(queue: Queue, limits: Any) -> None:
             if not isinstance(limit, dict) or "queue" not in limit:
                 raise TypeError(f'expected a dict with the key "queue", got {limit!r}')
             note = f"{_NOTE}: {limit['note']}" if limit.get("note") else _NOTE
-            queue.limit(**{**limit, "note": note})
+            arguments: dict[str, Any] = {**limit, "note": note}
+            queue.limit(**arguments)
 
 
 def remove_unlisted_limits(queue: Queue, limits: Any, served: Iterable[str]) -> None:
