@@ -10,7 +10,7 @@ import { ToastHost } from "./components/toast";
 import { get, serverInfo } from "./lib/api";
 import { ONCE, outage, useResource } from "./lib/poll";
 import { route, type Route } from "./lib/router";
-import { application, token } from "./lib/session";
+import { hostApplication, token } from "./lib/session";
 import type { Info } from "./lib/types";
 import { BatchesScreen, BatchScreen } from "./screens/batches";
 import { DeadScreen } from "./screens/dead";
@@ -85,7 +85,7 @@ function Notices() {
             )}
             {serverInfo.value?.read_only && (
                 <Notice tone="info" title="Read-only mode.">
-                    {application
+                    {hostApplication
                         ? "You may view jobs, but not change them."
                         : "Actions are disabled on this server."}
                 </Notice>
@@ -94,25 +94,26 @@ function Notices() {
     );
 }
 
+async function loadServerInfo() {
+    serverInfo.value = await get<Info>("info");
+    return serverInfo.value;
+}
+
 function Shell() {
     const main = useRef<HTMLElement>(null);
-    const info = useResource(
-        "info",
-        async () => (serverInfo.value = await get<Info>("info")),
-        ONCE,
-    );
+    const info = useResource("info", loadServerInfo, ONCE);
     const { section, item, query } = route.value;
 
-    // This does what a browser does when it loads another page. The cleanup function runs on each
-    // change but not on the first render, where the focus should stay at the top of the document.
-    useLayoutEffect(
-        () => () => {
-            closeDialog();
-            main.current?.focus({ preventScroll: true });
-            scrollTo(0, 0);
-        },
-        [section, item, query.after],
-    );
+    /** Does what a browser does when it loads another page. */
+    function resetView() {
+        closeDialog();
+        main.current?.focus({ preventScroll: true });
+        scrollTo(0, 0);
+    }
+
+    // As the effect's cleanup function, resetView runs on each navigation but not on the first
+    // render, where the focus should stay at the top of the document.
+    useLayoutEffect(() => resetView, [section, item, query.after]);
 
     return (
         <div class="shell">
@@ -132,5 +133,5 @@ function Shell() {
 }
 
 export function App() {
-    return application || token.value ? <Shell key={token.value} /> : <SignInScreen />;
+    return hostApplication || token.value ? <Shell key={token.value} /> : <SignInScreen />;
 }

@@ -1,12 +1,13 @@
-// The notices above every screen that say why jobs are not running.
+// The warnings above every screen that say why jobs are not running: paused jobs, paused workers,
+// and queues that no worker serves. Each has a button for the remedy.
 import { post } from "../lib/api";
-import { criteria } from "../lib/format";
+import { describeFilter } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
 import type { Overview, Pause, WorkerList } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton } from "./action";
-import { BulkButton, failedJobs, MoveQueueButton } from "./bulk-actions";
+import { BulkButton, failedJobFilters, MoveQueueButton } from "./bulk-actions";
 import { targetOf } from "./limits";
 import { SetBy } from "./set-by";
 import { Notice } from "./states";
@@ -16,21 +17,23 @@ import { ResumeWorkerButton } from "./workers";
 const INTERVAL_MS = 10_000;
 const MAX_QUEUES = 10;
 
+/** A pause of the jobs in one queue that have a certain name, group, tag or argument. */
 function PauseRow(pause: Pause) {
     const { queue, name, group, tag, arg, until } = pause;
     const filter = { queue, name, group, tag, arg };
     const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
     return (
-        <li class="row" key={criteria(filter)}>
+        <li class="row" key={describeFilter(filter)}>
             <p>
-                Paused in {queue}: <a href={link("jobs", filter)}>{criteria(targetOf(pause))}</a>
+                Paused in {queue}:{" "}
+                <a href={link("jobs", filter)}>{describeFilter(targetOf(pause))}</a>
                 {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
             </p>
             <ActionButton label="Resume" run={resume} />
             <BulkButton
                 label="Resume and retry"
                 verb="Retry"
-                filter={failedJobs(filter)}
+                filter={failedJobFilters(filter)}
                 before={resume}
             />
         </li>
@@ -62,8 +65,9 @@ function UnservedRow(queue: string) {
 }
 
 export function Alerts() {
-    const { unserved = [], pauses = [] } =
-        usePoll<Overview>("overview", {}, INTERVAL_MS).data ?? {};
+    const overview = usePoll<Overview>("overview", {}, INTERVAL_MS).data;
+    const { unserved = [], pauses = [] } = overview ?? {};
+    // Only the reply's list of pauses is needed, not its page of workers.
     const workers = usePoll<WorkerList>("workers", { limit: 1 }, INTERVAL_MS).data;
     const rows = [
         ...pauses.map(PauseRow),

@@ -1,10 +1,11 @@
-// A job's named arguments. Each value links to the jobs that have it.
+// A job's arguments, such as customer=42, which the server extracts from its payload. Each value
+// links to the jobs that have it.
 import { filterLink } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
-import { mask } from "./code";
+import { maskSecrets } from "./code";
 import { Properties } from "./page";
 
-/** A longer value has been cut, and selects no jobs. */
+/** The server truncates longer values, so a filter for one would find no jobs. */
 const MAX_VALUE_BYTES = 128;
 const ARGUMENTS_PER_ROW = 4;
 const CHARACTERS_PER_ARGUMENT = 36;
@@ -13,11 +14,14 @@ type JobProps = { job: Pick<JobSummary, "arguments"> };
 
 const entriesOf = ({ job }: JobProps) => Object.entries(job.arguments ?? {});
 const textOf = (value: unknown) =>
-    typeof value === "string" && value !== "" ? mask(value) : mask(JSON.stringify(value));
+    typeof value === "string" && value !== ""
+        ? maskSecrets(value)
+        : maskSecrets(JSON.stringify(value));
 
+/** Whether a filter can find this value. "…" stands for the rest of a truncated list. */
 function isSelectable(value: unknown): boolean {
     if (Array.isArray(value) || value === "" || value === "…") return false;
-    if (typeof value === "string" && mask(value) !== value) return false;
+    if (typeof value === "string" && maskSecrets(value) !== value) return false;
     return new TextEncoder().encode(textOf(value)).length <= MAX_VALUE_BYTES;
 }
 
@@ -63,6 +67,7 @@ function Values({ name, value }: { name: string; value: unknown }) {
     );
 }
 
+/** All arguments, for the job's own screen. */
 export function ArgumentList(props: JobProps) {
     const entries = entriesOf(props);
     if (entries.length === 0) return <p class="card-body muted">No arguments to show.</p>;

@@ -1,4 +1,6 @@
-// Shows what the jobs of a list have in common. Each value links to the jobs that have it.
+// Shows a breakdown: the most common job types, arguments, errors and so on among a set of jobs,
+// with their counts. It reveals, for example, that one customer fills a queue. Each value links to
+// the jobs that have it. The job list uses BreakdownColumns, and other screens use BacklogCard.
 import { valuesOf } from "../lib/breakdown";
 import type { Filter } from "../lib/filter";
 import { compact, plural, size } from "../lib/format";
@@ -8,8 +10,9 @@ import type { Breakdown, BreakdownValue, Queue, QueueSummary } from "../lib/type
 import { Name } from "./name";
 import { Card } from "./page";
 
-/** Arguments that all jobs have, such as a locale, must leave room for the one that matters. */
+/** Per column. Values that all jobs share, such as a locale, take the first places. */
 const VALUES_SHOWN = 6;
+/** A value is shown only if more than this fraction of the jobs have it. */
 const MIN_SHARE = 0.05;
 const LARGE_PAYLOAD_BYTES = 10_000;
 const TITLES = {
@@ -27,15 +30,19 @@ interface BreakdownProps {
     filter: Filter;
 }
 
+/** Returns the filter terms that select the jobs with this value. */
 function termsOf({ field, value, text }: BreakdownValue, { state }: Filter): Filter {
     if (field !== "error") return { [field]: value };
-    // Only dead jobs can be selected by the key of their error.
-    return state === "dead" ? { key: value } : { search: text.split(": ")[0] };
+    // Only dead jobs can be selected by their exact error. Others are searched for its class.
+    if (state === "dead") return { key: value };
+    const [errorClass] = text.split(": ");
+    return { search: errorClass };
 }
 
 interface ColumnProps extends BreakdownProps {
     title: string;
     values: BreakdownValue[];
+    /** Whether the column shows numbers of jobs or sizes of payloads. */
     measure: "jobs" | "bytes";
 }
 
@@ -66,9 +73,13 @@ export function BreakdownColumns(props: BreakdownProps) {
     const large = valuesOf(breakdown, "name")
         .filter(({ bytes, jobs }) => bytes / jobs >= LARGE_PAYLOAD_BYTES)
         .sort((a, b) => b.bytes - a.bytes);
-    const isWorthShowing = ({ field, value, jobs }: BreakdownValue) =>
-        jobs > Math.max(1, MIN_SHARE * breakdown.jobs) &&
-        value !== filter[field === "error" ? "key" : field];
+
+    function isWorthShowing({ field, value, jobs }: BreakdownValue) {
+        const isCommon = jobs > Math.max(1, MIN_SHARE * breakdown.jobs);
+        const isInFilter = value === filter[field === "error" ? "key" : field];
+        return isCommon && !isInFilter;
+    }
+
     return (
         <div class="breakdown">
             {Object.entries(TITLES).map(([field, title]) => (
@@ -93,7 +104,7 @@ export const describeBreakdown = ({ jobs, complete }: Breakdown, noun = "job") =
 const BACKLOG_INTERVAL_MS = 15_000;
 const MIN_BACKLOG = 20;
 
-export const dueJobs = ({ ready, blocked }: Queue | QueueSummary) => ready + blocked;
+export const countDueJobs = ({ ready, blocked }: Queue | QueueSummary) => ready + blocked;
 
 function Backlog({ queue, state }: { queue: string; state: string }) {
     const { data } = usePoll<Breakdown>("breakdown", { queue, state }, BACKLOG_INTERVAL_MS);
@@ -107,7 +118,7 @@ function Backlog({ queue, state }: { queue: string; state: string }) {
 
 /** Shows what fills a queue, if it has a backlog. */
 export function BacklogCard({ queue }: { queue?: Queue | QueueSummary }) {
-    if (!queue || dueJobs(queue) < MIN_BACKLOG) return null;
+    if (!queue || countDueJobs(queue) < MIN_BACKLOG) return null;
     return (
         <Backlog queue={queue.queue} state={queue.blocked > queue.ready ? "blocked" : "ready"} />
     );

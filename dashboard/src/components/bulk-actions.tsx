@@ -1,9 +1,16 @@
-// Acts on all jobs that match a filter, after a confirmation that shows the count of a dry run.
+// Buttons such as "Retry all", which act on all jobs that match a filter. Each opens a dialog:
+//
+// 1. A dry run counts the jobs. Its reply has the cutoff time `until`.
+// 2. The user confirms that count.
+// 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
+//
+// One request handles only some of the jobs, so both runs follow a cursor until they are complete.
+// selection.tsx applies the same actions to individual jobs.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
-import { post } from "../lib/api";
+import { post, MAX_PAGE_SIZE } from "../lib/api";
 import type { Filter } from "../lib/filter";
-import { criteria, number, plural } from "../lib/format";
+import { describeFilter, number, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
 import type { BulkResult, QueueList } from "../lib/types";
 import type { Params } from "../lib/url";
@@ -16,71 +23,86 @@ import { Notice } from "./states";
 const TYPING_PAUSE_MS = 600;
 
 export type Verb = "Retry" | "Run" | "Rerun" | "Move" | "Cancel" | "Stop" | "Delete";
-type Action = { route: string; past: string; effect: string; destructive?: true };
+
+interface Action {
+    /** The last segment of the API's path. */
+    route: string;
+    /** Begins the message afterwards, as in "Retried 3 jobs." */
+    resultVerb: string;
+    /** Explains the action in its confirmation. */
+    effect: string;
+    destructive?: true;
+}
 
 export const ACTIONS: Record<Verb, Action> = {
     Retry: {
         route: "retry",
-        past: "Retried",
+        resultVerb: "Retried",
         effect: "The jobs will run again.",
     },
     Run: {
         route: "retry",
-        past: "Enqueued",
+        resultVerb: "Enqueued",
         effect: "The jobs become due now. Limits and pauses still apply.",
     },
     Rerun: {
         route: "rerun",
-        past: "Pushed",
+        resultVerb: "Pushed",
         effect: "Each will be pushed as a new job, which repeats what the old one did.",
     },
     Move: {
         route: "move",
-        past: "Moved",
+        resultVerb: "Moved",
         effect: "Moved jobs keep their ids, due times and order.",
     },
     Cancel: {
         route: "cancel",
-        past: "Cancelled",
+        resultVerb: "Cancelled",
         effect: "Their pending undos and failure hooks will run. You can retry them later.",
         destructive: true,
     },
     Stop: {
         route: "cancel",
-        past: "Stopping",
+        resultVerb: "Stopping",
         effect: "The jobs will be killed, and their pending undos and failure hooks will run.",
         destructive: true,
     },
     Delete: {
         route: "delete",
-        past: "Deleted",
+        resultVerb: "Deleted",
         effect: "This is permanent. Running jobs must be stopped first.",
         destructive: true,
     },
 };
 
+/** "Stop" is a hard cancellation, which kills a running job instead of asking it to end. */
+export const actionParams = (verb: Verb): Params => (verb === "Stop" ? { hard: true } : {});
+
+/** Returns props for an action's Dialog. "Keep jobs" avoids two buttons that both say "Cancel". */
 export const dialogStyle = (verb: Verb) => ({
     dismissLabel: ACTIONS[verb].route === "cancel" ? "Keep jobs" : undefined,
     destructive: ACTIONS[verb].destructive,
     stoppable: true,
 });
 
-/** Selects both the jobs that wait for their next try and those that have none left. */
-export const failedJobs = (filter: Filter): Filter[] => [
-    ...(filter.key || filter.reason ? [] : [{ ...filter, state: "retrying" }]),
-    { ...filter, state: "dead" },
-];
+/** Returns the filters for the jobs that wait for their next try and those that have none left. */
+export function failedJobFilters(filter: Filter): Filter[] {
+    const dead = { ...filter, state: "dead" };
+    const appliesOnlyToDead = filter.key || filter.reason;
+    return appliesOnlyToDead ? [dead] : [{ ...filter, state: "retrying" }, dead];
+}
 
 /** Leaves out the jobs that died long ago, which have nothing to do with a current incident. */
-export const recentlyFailedJobs = (filter: Filter): Filter[] =>
-    failedJobs(filter).map((each) =>
+export const recentlyFailedJobFilters = (filter: Filter): Filter[] =>
+    failedJobFilters(filter).map((each) =>
         each.state === "dead" ? { ...each, newer_than: each.newer_than ?? "1d" } : each,
     );
 
+/** Asks for the queue to move jobs to, and suggests the queues that have a worker. */
 export function TargetQueueField({ onChange }: { onChange?: (queue: string) => void }) {
     const listId = useId();
     const [target, setTarget] = useState("");
-    const list = usePoll<QueueList>("queues", { search: target, limit: 200 }, ONCE).data;
+    const list = usePoll<QueueList>("queues", { search: target, limit: MAX_PAGE_SIZE }, ONCE).data;
     const served = list?.queues.filter((queue) => queue.served).map(({ queue }) => queue);
     const isUnserved = target !== "" && served?.includes(target) === false;
     return (
@@ -110,32 +132,39 @@ export function TargetQueueField({ onChange }: { onChange?: (queue: string) => v
 }
 
 interface BulkProps {
-    /** Of the button. With `before`, the confirmation repeats it. */
+    /** The text of the button, by default "VERB all". With `before`, the dialog uses it too. */
     label?: string;
     verb: Exclude<Verb, "Rerun">;
     /** Several filters must select different jobs. */
     filter: Filter | Filter[];
-    /** Runs after the confirmation and before the action, even if no job matches. */
+    /**
+     * An additional action, such as the "Resume" of "Resume and retry". It gets the values of the
+     * dialog's fields, and runs first, even if no job matches.
+     */
     before?: (values: Record<string, string>) => Promise<unknown>;
-    /** Describes what `before` does, and has its fields. */
+    /** The text and form fields for `before`. */
     children?: ComponentChildren;
 }
 
-/** Repeats each request, which does a bounded amount of work, and reports the totals of each. */
-async function repeat(
+/**
+ * Sends each request page by page, until it is complete or `stopped` is aborted. Returns one total
+ * for each request that it began. `onProgress` gets the totals after every page.
+ */
+async function runRequests(
     verb: Verb,
     requests: Params[],
     stopped: AbortSignal,
-    report: (totals: BulkResult[]) => void,
+    onProgress: (totals: BulkResult[]) => void,
 ) {
     const totals: BulkResult[] = [];
     for (const [index, request] of requests.entries()) {
-        let params: Params = { ...request, all: true, hard: verb === "Stop" || null };
+        let params: Params = { ...request, all: true, ...actionParams(verb) };
         while (!totals[index]?.complete && !stopped.aborted) {
             const page = await post<BulkResult>(`bulk/${ACTIONS[verb].route}`, params);
-            totals[index] = { ...page, ...sum([page, ...totals.slice(index)]) };
+            const earlier = totals[index];
+            totals[index] = earlier ? { ...page, ...sum([page, earlier]) } : page;
             params = { ...params, after: page.next, until: page.until };
-            if (!stopped.aborted) report([...totals]);
+            if (!stopped.aborted) onProgress([...totals]);
         }
     }
     return totals;
@@ -148,44 +177,50 @@ const sum = (results: BulkResult[]) => ({
 });
 
 function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
-    const { past, effect } = ACTIONS[verb];
+    const { resultVerb, effect } = ACTIONS[verb];
     const filters = [filter].flat();
-    const [to, setTo] = useState("");
+    const [targetQueue, setTargetQueue] = useState("");
+    // The totals of the dry run and of the real run, with one entry for each filter.
     const [counted, setCounted] = useState<BulkResult[]>([]);
     const [applied, setApplied] = useState<BulkResult[]>();
     const [error, setError] = useState<Error>();
     const isComplete = (totals: BulkResult[]) => !!totals[filters.length - 1]?.complete;
     // Which jobs can be moved depends on the target, so each change of it counts them again.
-    const needsTarget = verb === "Move" && !to;
+    const needsTarget = verb === "Move" && !targetQueue;
 
     useEffect(() => {
         const stopped = new AbortController();
-        const requests = filters.map((each) => ({ ...each, to, dry_run: true }));
-        const count = () => repeat(verb, requests, stopped.signal, setCounted).catch(setError);
-        if (!needsTarget) setTimeout(count, to ? TYPING_PAUSE_MS : 0);
+        const requests = filters.map((each) => ({ ...each, to: targetQueue, dry_run: true }));
+        const count = () => runRequests(verb, requests, stopped.signal, setCounted).catch(setError);
+        if (!needsTarget) setTimeout(count, targetQueue ? TYPING_PAUSE_MS : 0);
         return () => stopped.abort();
-    }, [to]);
+    }, [targetQueue]);
 
     function changeTarget(queue: string) {
-        setTo(queue);
+        setTargetQueue(queue);
         setCounted([]);
         setError(undefined);
     }
 
     async function submit(values: Record<string, string>, closed: AbortSignal) {
         await before?.(values);
-        const requests = filters.map((each, i) => ({ ...each, to, until: counted[i]?.until }));
-        const totals = await repeat(verb, requests, closed, setApplied);
+        const requests = filters.map((each, i) => ({
+            ...each,
+            to: targetQueue,
+            until: counted[i]?.until,
+        }));
+        const totals = await runRequests(verb, requests, closed, setApplied);
         const { affected, skipped, skip_reason } = sum(totals);
         const stopped = isComplete(totals) ? "" : " Stopped before the end.";
-        const result = `${past} ${plural(affected, "job")}.${stopped}`;
+        const result = `${resultVerb} ${plural(affected, "job")}.${stopped}`;
         if (skipped > 0) throw new Error(`${result} Skipped ${number(skipped)}: ${skip_reason}.`);
         return result;
     }
 
     const { affected: count, skipped, skip_reason } = sum(counted);
     const summary = `${before ? label : verb} ${plural(count, "job")}`;
-    const progress = counted[0] ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
+    const progress =
+        counted.length > 0 ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
     return (
         <Dialog
             title={isComplete(counted) ? `${summary}?` : progress}
@@ -199,8 +234,8 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             {filters.map((each, i) => (
                 <p>
                     {i === 0 ? "This applies" : "It also applies"} to all jobs with{" "}
-                    <strong>{criteria(each)}</strong>
-                    {filters[1] && counted[i] && ` (${number(counted[i].affected)})`}.
+                    <strong>{describeFilter(each)}</strong>
+                    {filters.length > 1 && counted[i] && ` (${number(counted[i].affected)})`}.
                 </p>
             ))}
             <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
@@ -216,7 +251,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             )}
             {applied && (
                 <Progress
-                    label={`${past} jobs`}
+                    label={`${resultVerb} jobs`}
                     total={count}
                     parts={{ accent: sum(applied).affected }}
                 />

@@ -1,7 +1,7 @@
 // A card with a time series chart, drawn by uPlot. The legend shows the values under the pointer.
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { clock, NONE, zonedClock } from "../lib/format";
+import { clock, NO_VALUE, zonedClock } from "../lib/format";
 import { theme } from "../lib/theme";
 import type { Tone } from "./badge";
 import { Card } from "./page";
@@ -24,6 +24,12 @@ interface ChartProps {
 /** The possible distances between labels on the time axis, in seconds. */
 const TIME_TICKS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60);
 
+/** The value axis ends at this multiple of the highest value. */
+const HEADROOM = 1.1;
+const GRID_COLOR = "#8791a52e";
+/** Appended to a line's #rrggbb color, this gives the translucent color of the area below it. */
+const FILL_ALPHA = "22";
+
 /** Reads a series' color from theme.css, because a canvas cannot use CSS variables. */
 function solidColor(container: HTMLElement, tone: Tone): string {
     const probe = container.appendChild(document.createElement("span"));
@@ -43,7 +49,11 @@ function isolatedPoints(plot: uPlot, seriesIndex: number): number[] {
 
 /** Estimates the width of the value axis. uPlot passes null before it has computed the labels. */
 function axisWidth(labels: string[] | null): number {
-    return 22 + 6.5 * Math.max(3, ...(labels ?? []).map((label) => label.length));
+    const marginPx = 22;
+    const characterPx = 6.5;
+    const minCharacters = 3;
+    const lengths = (labels ?? []).map((label) => label.length);
+    return marginPx + characterPx * Math.max(minCharacters, ...lengths);
 }
 
 function plotOptions(container: HTMLElement, { series, format }: ChartProps): uPlot.Options {
@@ -55,7 +65,7 @@ function plotOptions(container: HTMLElement, { series, format }: ChartProps): uP
         padding: [12, 16, 0, 0],
         legend: { show: false },
         cursor: { y: false, drag: { x: false }, sync: { key: "charts" } },
-        scales: { y: { range: (_plot, _min, max) => [0, max ? max * 1.1 : 1] } },
+        scales: { y: { range: (_plot, _min, max) => [0, max ? max * HEADROOM : 1] } },
         axes: [
             {
                 ...axis,
@@ -69,18 +79,18 @@ function plotOptions(container: HTMLElement, { series, format }: ChartProps): uP
                 ...axis,
                 size: (_plot, labels) => axisWidth(labels),
                 space: 28,
-                grid: { stroke: "#8791a52e", width: 1 },
+                grid: { stroke: GRID_COLOR, width: 1 },
                 values: (_plot, ticks) => ticks.map(format),
             },
         ],
         series: [
-            {},
+            {}, // To uPlot, the times are the first series.
             ...series.map(({ tone, filled }) => {
                 const stroke = solidColor(container, tone);
                 return {
                     stroke,
                     width: 1.75,
-                    fill: filled ? `${stroke}22` : undefined,
+                    fill: filled ? stroke + FILL_ALPHA : undefined,
                     points: { show: false, filter: isolatedPoints, size: 5, fill: stroke },
                 };
             }),
@@ -88,6 +98,7 @@ function plotOptions(container: HTMLElement, { series, format }: ChartProps): uP
     };
 }
 
+/** Shows the values at `index`, the point under the pointer, or else the latest values. */
 function Legend({ times, series, format, index }: ChartProps & { index: number | null }) {
     const time = index === null ? undefined : times[index];
     return (
@@ -98,7 +109,7 @@ function Legend({ times, series, format, index }: ChartProps & { index: number |
                 const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
                 return (
                     <li key={label} class={`tone-${tone}`}>
-                        {label} <strong>{value == null ? NONE : format(value)}</strong>
+                        {label} <strong>{value == null ? NO_VALUE : format(value)}</strong>
                     </li>
                 );
             })}
@@ -114,6 +125,7 @@ export function Chart(props: ChartProps) {
     const data: uPlot.AlignedData = [times, ...series.map(({ values }) => values)];
     const peak = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
 
+    // The colors are drawn into the canvas, so a change of the theme creates the plot again.
     useEffect(() => {
         const element = container.current!;
         const hooks = { setCursor: [({ cursor }: uPlot) => setIndex(cursor.idx ?? null)] };

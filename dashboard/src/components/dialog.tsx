@@ -66,6 +66,7 @@ export function Dialog(props: DialogProps) {
         refreshAll();
     }
 
+    const busyDismissLabel = props.stoppable ? "Stop" : "Close";
     return (
         <dialog ref={element} aria-labelledby="dialog-title" onClose={closeDialog}>
             <form class="stack" onSubmit={submit}>
@@ -74,7 +75,7 @@ export function Dialog(props: DialogProps) {
                 {error && <Notice tone="danger">{error}</Notice>}
                 <div class="row dialog-buttons">
                     <button type="button" class="button" onClick={() => element.current?.close()}>
-                        {busy ? (props.stoppable ? "Stop" : "Close") : (dismissLabel ?? "Cancel")}
+                        {busy ? busyDismissLabel : (dismissLabel ?? "Cancel")}
                     </button>
                     <button
                         class={`button ${destructive ? "destructive" : "primary"}`}

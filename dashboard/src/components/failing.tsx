@@ -1,27 +1,31 @@
-// The job types that are failing now, with their last error and the hosts on which jobs failed.
+// The overview's card "Failing now": the job types that have failed recently, with their last error
+// and the hosts on which jobs failed.
 import { get } from "../lib/api";
 import { mergeBreakdowns, valuesOf } from "../lib/breakdown";
 import { duration, number, plural } from "../lib/format";
 import { usePoll, useResource } from "../lib/poll";
 import { jobLink, jobTypeLink, link } from "../lib/router";
 import type { Breakdown, FailingList, FailingName, NameSeries } from "../lib/types";
-import { BulkButton, recentlyFailedJobs } from "./bulk-actions";
+import { BulkButton, recentlyFailedJobFilters } from "./bulk-actions";
 import { errorText } from "./job-state";
 import { PauseButton } from "./limits";
 import { Name } from "./name";
-import { Card } from "./page";
-import { Pager, Table, type Column } from "./table";
+import { Card, CardFooter } from "./page";
+import { Table, type Column } from "./table";
 import { Time } from "./time";
 
 const INTERVAL_MS = 5000;
 const DETAILS_INTERVAL_MS = 30_000;
 const NAMES_SHOWN = 5;
 const HOSTS_SHOWN = 5;
+
+/** A trend shows the last three hours of a six-hour series, which has a point per ten minutes. */
 const TREND_POINTS = 18;
+const SERIES_MINUTES = 360;
 
 /** Draws the done and failed attempts of each interval as stacked bars. */
 function Trend({ name, queue }: { name: string; queue: string }) {
-    const params = { name, queue, minutes: 360 };
+    const params = { name, queue, minutes: SERIES_MINUTES };
     const { data } = usePoll<NameSeries>("names/series", params, DETAILS_INTERVAL_MS);
     const points = data?.points.slice(-TREND_POINTS) ?? [];
     const peak = Math.max(1, ...points.map(({ done, failed }) => done + failed));
@@ -45,7 +49,7 @@ function Actions({ name, queue }: { name: string; queue: string }) {
             <BulkButton
                 label="Retry now"
                 verb="Retry"
-                filter={recentlyFailedJobs({ queue, name })}
+                filter={recentlyFailedJobFilters({ queue, name })}
             />
         </>
     );
@@ -102,26 +106,27 @@ function Hosts() {
     const hosts = useResource("hosts", loadHosts, DETAILS_INTERVAL_MS).data ?? [];
     if (hosts.length === 0) return null;
     return (
-        <Pager next={null}>
+        <CardFooter>
             Recently failed on{" "}
             {hosts.map(({ value: worker, jobs }, index) => [
                 index > 0 && ", ",
                 <a href={link("jobs", { worker })}>{worker}</a>,
                 ` (${plural(jobs, "job")})`,
             ])}
-        </Pager>
+        </CardFooter>
     );
 }
 
 export function FailingCard() {
     const { data } = usePoll<FailingList>("failing", {}, INTERVAL_MS);
     if (!data?.names.length) return null;
-    const { names, span } = data;
+    const { names, span: seconds } = data;
+    const wholeMinutes = Math.round(seconds / 60);
     const aside =
         names.length > NAMES_SHOWN ? (
             <a href={link("metrics", { sort: "failed" })}>View all {names.length} job types</a>
         ) : (
-            `Attempts in the last ${duration(60 * Math.round(span / 60))}`
+            `Attempts in the last ${duration(60 * wholeMinutes)}`
         );
     return (
         <Card title="Failing now" aside={aside}>

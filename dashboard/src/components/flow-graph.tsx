@@ -1,4 +1,5 @@
-// Draws the members of a flow and their dependencies. The dagre library computes the layout.
+// Draws a flow (a chain, batch or graph of jobs) as SVG. Each of its jobs, called a member, is a
+// box, with arrows from the members that it waits for. The dagre library computes the layout.
 import {
     Graph,
     layout,
@@ -16,6 +17,8 @@ import { toneOf } from "./badge";
 const NODE = { width: 176, height: 54 };
 const GAP = { x: 48, y: 18 };
 const GRID_COLUMNS = 5;
+const MAX_NAME_LENGTH = 20;
+const MAX_KEY_LENGTH = 14;
 
 /** A wide graph shrinks to this fraction of its size, and scrolls if it is still too wide. */
 const MIN_SCALE = 0.8;
@@ -55,38 +58,41 @@ function graphLayout(dependencies: number[][]): Layout {
     );
     layout(graph);
 
-    const side = (node: string, direction: -1 | 1): Point => {
+    const center = (node: string): Point => {
         const { x = 0, y = 0 } = graph.node(node);
-        return { x: x + (direction * NODE.width) / 2, y };
+        return { x, y };
     };
-    return {
-        width: graph.graph().width ?? 0,
-        height: graph.graph().height ?? 0,
-        positions: dependencies.map((_, i) => {
-            const { x, y } = side(`${i}`, -1);
-            return { x, y: y - NODE.height / 2 };
-        }),
-        // The inner points lead a long edge around the members between its ends.
-        edges: graph
-            .edges()
-            .map((edge) => [
-                side(edge.v, 1),
-                ...(graph.edge(edge).points ?? []).slice(2, -2).flatMap(passage),
-                side(edge.w, -1),
-            ]),
-    };
+    const positions = dependencies.map((_, i) => {
+        const { x, y } = leftSide(center(`${i}`));
+        return { x, y: y - NODE.height / 2 };
+    });
+    const edges = graph.edges().map((edge) => {
+        const { v: source, w: target } = edge;
+        return [
+            rightSide(center(source)),
+            ...waypoints(graph.edge(edge).points ?? []),
+            leftSide(center(target)),
+        ];
+    });
+    const { width = 0, height = 0 } = graph.graph();
+    return { width, height, positions, edges };
 }
 
-/** Dagre alternates points in a column of members with points between two columns. */
-function passage({ x, y }: Point, index: number): Point[] {
-    return index % 2 === 0
-        ? [
-              { x: x - NODE.width / 2, y },
-              { x: x + NODE.width / 2, y },
-          ]
-        : [];
+/** Given the center of a box, these return the middle of one of its sides. */
+const leftSide = ({ x, y }: Point): Point => ({ x: x - NODE.width / 2, y });
+const rightSide = ({ x, y }: Point): Point => ({ x: x + NODE.width / 2, y });
+
+/**
+ * Returns the points that lead a long edge straight through the columns between its ends, so that
+ * it misses their boxes. Dagre's route has a point in each column and in each gap between columns.
+ */
+function waypoints(route: Point[]): Point[] {
+    const withoutEnds = route.slice(2, -2); // Each end has a point at its box and one in the gap.
+    const inColumns = withoutEnds.filter((_, index) => index % 2 === 0);
+    return inColumns.flatMap((point) => [leftSide(point), rightSide(point)]);
 }
 
+/** Returns an SVG path that joins the points with S-shaped curves. */
 function curve(points: Point[]): string {
     return points
         .map(({ x, y }, i) => {
@@ -110,11 +116,11 @@ function Member({ member, position }: { member: FlowMember; position: Point }) {
             <title>{description}</title>
             <rect {...NODE} rx={9} />
             <text x={13} y={23}>
-                {truncate(name, 20)}
+                {truncate(name, MAX_NAME_LENGTH)}
             </text>
             <text x={13} y={41}>
                 <tspan>{label(member.state)}</tspan>
-                {member.name && ` · ${truncate(member.key, 14)}`}
+                {member.name && ` · ${truncate(member.key, MAX_KEY_LENGTH)}`}
             </text>
         </g>
     );

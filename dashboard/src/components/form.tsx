@@ -2,6 +2,7 @@
 import { Search } from "lucide-preact";
 import type { ComponentChildren, ComponentProps } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { MAX_PAGE_SIZE } from "../lib/api";
 import { ONCE, refreshAll, usePoll } from "../lib/poll";
 import { linkWith, navigate, route } from "../lib/router";
 import type { QueueList } from "../lib/types";
@@ -73,7 +74,7 @@ export const PauseFields = () => (
     </>
 );
 
-interface Filter {
+interface FilterField {
     /** The URL parameter. */
     name: string;
     label: string;
@@ -81,7 +82,7 @@ interface Filter {
     suggestions?: string[];
 }
 
-function FilterInput({ label, suggestions, ...attributes }: Filter) {
+function FilterInput({ label, suggestions, ...attributes }: FilterField) {
     const input = useRef<HTMLInputElement>(null);
     const listId = useId();
     const value = route.value.query[attributes.name] ?? "";
@@ -112,14 +113,14 @@ function FilterInput({ label, suggestions, ...attributes }: Filter) {
     );
 }
 
-/** Returns the filter for the `queue` parameter, with the names of the first queues as suggestions. */
-export function useQueueFilter(): Filter {
-    const { data } = usePoll<QueueList>("queues", { limit: 200 }, ONCE);
+/** Returns the filter for the `queue` parameter, which suggests the names of queues. */
+export function useQueueFilter(): FilterField {
+    const { data } = usePoll<QueueList>("queues", { limit: MAX_PAGE_SIZE }, ONCE);
     const suggestions = data?.queues.map(({ queue }) => queue) ?? [];
     return { name: "queue", label: "Queue", placeholder: "All queues", suggestions };
 }
 
-export function Filters({ filters }: { filters: Filter[] }) {
+export function Filters({ filters }: { filters: FilterField[] }) {
     function submit(event: SubmitEvent) {
         const href = linkWith(readForm(event));
         if (href === location.hash) refreshAll();
@@ -139,8 +140,11 @@ export function Filters({ filters }: { filters: Filter[] }) {
     );
 }
 
-/** Scrolls a row of links that is wider than a phone to its current link, when `key` changes. */
-export function useCurrentInView(key: string) {
+/**
+ * Returns a ref for a row of links that may be wider than the screen. Whenever `key` changes, the
+ * row scrolls to show its current link.
+ */
+export function useScrollToCurrent(key: string) {
     const row = useRef<HTMLElement>(null);
     useLayoutEffect(() => {
         const current = row.current?.querySelector("[aria-current]")?.getBoundingClientRect();
@@ -155,14 +159,14 @@ interface TabsProps {
     label: string;
     /** The URL parameter that the tabs set. */
     param: string;
-    /** Other parameters that change with the tab. */
+    /** The URL parameters that a change of the tab removes. */
     reset?: Record<string, null>;
     current: string;
     tabs: { value: string; label: string; count?: string }[];
 }
 
 export function Tabs({ label, param, current, tabs, reset }: TabsProps) {
-    const nav = useCurrentInView(current);
+    const nav = useScrollToCurrent(current);
     return (
         <nav ref={nav} class="segmented" aria-label={label}>
             {tabs.map(({ value, label, count }) => (

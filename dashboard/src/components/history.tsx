@@ -1,4 +1,5 @@
-// Says how far back the history of done jobs reaches.
+// Tells the user how far back completed jobs can be found. The store keeps a summary of each in its
+// history, and evicts a queue's oldest summaries when they exceed the option history_size.
 import { absolute } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import type { History } from "../lib/types";
@@ -9,7 +10,7 @@ const INTERVAL_MS = 10_000;
 export const useHistory = (queue?: string | null) =>
     usePoll<History>("history", { queue }, INTERVAL_MS).data;
 
-export function HistoryReach({ history }: { history?: History }) {
+export function HistoryCoverage({ history }: { history?: History }) {
     if (!history?.oldest_at) return null;
     const { oldest_at, evicted_until, evicted_queue } = history;
     return (

@@ -1,4 +1,4 @@
-// A job's error with its stack trace.
+// A job's error with its stack trace, in which the frames of libraries are collapsed.
 import { plural } from "../lib/format";
 import { parseTrace, type TraceSection } from "../lib/trace";
 import type { Job } from "../lib/types";

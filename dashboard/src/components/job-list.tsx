@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { isSearch, WAITING_TABS, type Filter } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
 import { DialogButton } from "./action";
-import { BulkButton, failedJobs } from "./bulk-actions";
+import { BulkButton, failedJobFilters } from "./bulk-actions";
 import { JobTable } from "./job-table";
 import { LimitDialog, PauseButton } from "./limits";
 import { SelectionActions } from "./selection";
@@ -14,16 +14,18 @@ const TARGET_NOUNS: Record<string, string> = { name: "job type", arg: "argument"
 
 interface FilterProps {
     filter: Filter;
-    /** Those that are known to have matching jobs. */
+    /** The queues that are known to have matching jobs. A pause or limit is set in each. */
     queues: string[];
 }
 
-function RuleButtons({ filter: { name, group, tag, arg }, queues }: FilterProps) {
+/** Offers to pause or limit each job name, group, tag and argument that the filter has. */
+function PauseAndLimitButtons({ filter: { name, group, tag, arg }, queues }: FilterProps) {
     const targets = Object.entries({ name, group, tag, arg }).filter(([, value]) => value);
     return (
         <>
             {targets.map(([kind, value]) => {
-                const [noun, target] = [TARGET_NOUNS[kind] ?? kind, { [kind]: value }];
+                const noun = TARGET_NOUNS[kind] ?? kind;
+                const target = { [kind]: value };
                 const dialog = (
                     <LimitDialog queues={queues} limit={{ ...target, concurrency: 1 }} />
                 );
@@ -38,28 +40,34 @@ function RuleButtons({ filter: { name, group, tag, arg }, queues }: FilterProps)
     );
 }
 
+/** The buttons that act on all matching jobs. Which ones appear depends on the selected state. */
 function FilterActions({ filter, queues }: FilterProps) {
     const { state, worker } = filter;
-    const orState = (fallback: string) => ({ ...filter, state: state || fallback });
-    // Only the list can select by signal.
-    if (filter.signal || (!state && !filter.queue && !isSearch(filter))) return null;
+    const withDefaultState = (fallback: string) => ({ ...filter, state: state || fallback });
+    const selectsEverything = !state && !filter.queue && !isSearch(filter);
+    // The API's bulk actions do not support the term `signal`.
+    if (selectsEverything || filter.signal) return null;
+
     return (
         <>
             {worker && <PauseAndRetryButton filter={{ ...filter, worker }} />}
             {worker && <PauseWorkerButton worker={worker} />}
-            {queues.length > 0 && <RuleButtons filter={filter} queues={queues} />}
-            {!state && <BulkButton verb="Retry" filter={failedJobs(filter)} />}
+            {queues.length > 0 && <PauseAndLimitButtons filter={filter} queues={queues} />}
+            {!state && <BulkButton verb="Retry" filter={failedJobFilters(filter)} />}
             {state === "dead" && <BulkButton verb="Retry" filter={filter} />}
             {(state === "delayed" || state === "retrying") && (
                 <BulkButton label="Run all now" verb="Run" filter={filter} />
             )}
             {state !== "running" && state !== "done" && (
-                <BulkButton verb="Move" filter={orState("waiting")} />
+                <BulkButton verb="Move" filter={withDefaultState("waiting")} />
             )}
             {(!state || WAITING_TABS.includes(state)) && (
-                <BulkButton verb="Cancel" filter={orState("waiting")} />
+                <BulkButton verb="Cancel" filter={withDefaultState("waiting")} />
             )}
-            <BulkButton verb={state === "running" ? "Stop" : "Delete"} filter={orState("any")} />
+            <BulkButton
+                verb={state === "running" ? "Stop" : "Delete"}
+                filter={withDefaultState("any")}
+            />
         </>
     );
 }

@@ -1,4 +1,5 @@
-// Describes the state of a job, in a list and on its own screen.
+// Describes the state of a job, in a list and on its own screen. doc/reference/job-states.md
+// defines the states.
 import type { ComponentChildren } from "preact";
 import { serverNow } from "../lib/api";
 import { duration, label, number } from "../lib/format";
@@ -7,6 +8,7 @@ import { StateBadge } from "./badge";
 import { Progress } from "./progress";
 import { Time } from "./time";
 
+/** A blocked job is due, but may not start yet. These texts follow "Waiting for". */
 const BLOCKED_BY = {
     group_concurrency: "its group's concurrency limit",
     group_rate: "its group's rate limit",
@@ -24,7 +26,10 @@ const BLOCKED_BY = {
     turn: "its turn",
 };
 
-/** A wait without a timeout makes the job due in ten years, which is the longest delay. */
+/**
+ * A handler can suspend its job until a signal arrives or its child jobs end. Without a timeout,
+ * the job is stored as delayed by ten years. A due time over five years away is taken to mean that.
+ */
 const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
 
 const waitsWithoutTimeout = (job: JobSummary) =>

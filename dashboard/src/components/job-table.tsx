@@ -2,7 +2,7 @@
 import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
-import { get } from "../lib/api";
+import { get, MAX_PAGE_SIZE } from "../lib/api";
 import { filterLink } from "../lib/filter";
 import { duration, plural, size, truncate } from "../lib/format";
 import { useShortcuts } from "../lib/keys";
@@ -18,16 +18,21 @@ import { Time, useNow } from "./time";
 import { WorkerLinks } from "./workers";
 
 const WORKERS_INTERVAL_MS = 5000;
+const UUID_SUFFIX_LENGTH = 8;
+const MAX_ID_LENGTH = 16;
 const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
-/** Generated ids begin with the time, so their ends tell them apart. Commands accept those too. */
-const shortId = (id: string) => (UUID.test(id) ? id.slice(-8) : truncate(id, 16));
+/** Shows the end of a UUID, because generated ones begin with the time and so look alike. */
+const shortId = (id: string) =>
+    UUID.test(id) ? id.slice(-UUID_SUFFIX_LENGTH) : truncate(id, MAX_ID_LENGTH);
 
-/** Maps the ids of running jobs to their starts, which only the workers' heartbeats have. */
+/** Maps the ids of running jobs to their start times, which only the list of workers has. */
 function useStartTimes(jobs: JobSummary[]) {
     const isNeeded = jobs.some(({ state }) => state === "reserved");
     async function load() {
-        const workers = isNeeded ? (await get<WorkerList>("workers", { limit: 200 })).workers : [];
+        const workers = isNeeded
+            ? (await get<WorkerList>("workers", { limit: MAX_PAGE_SIZE })).workers
+            : [];
         return new Map(workers.flatMap(({ jobs }) => jobs).map((job) => [job.id, job.started_at]));
     }
     return useResource(String(isNeeded), load, WORKERS_INTERVAL_MS).data;
@@ -38,7 +43,8 @@ type RowProps = { job: JobSummary; startedAt?: string | null };
 function RunTime({ startedAt }: Pick<RowProps, "startedAt">) {
     const now = useNow();
     if (!startedAt) return <>Start not reported yet</>;
-    return <>For {duration(Math.max(0, Math.floor((now - Date.parse(startedAt)) / 1000)))}</>;
+    const seconds = Math.floor((now - Date.parse(startedAt)) / 1000);
+    return <>For {duration(Math.max(0, seconds))}</>;
 }
 
 function Status({ job, startedAt }: RowProps) {
@@ -65,7 +71,8 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
 
     function open({ target }: MouseEvent) {
         const isControl = (target as Element).closest("a, .job-select");
-        if (!isControl && !getSelection()?.toString()) navigate(jobLink(id));
+        const isSelectingText = !!getSelection()?.toString();
+        if (!isControl && !isSelectingText) navigate(jobLink(id));
     }
 
     return (
@@ -118,8 +125,12 @@ export function JobTable({ jobs, selected, onSelect }: JobTableProps) {
     const focusedIndex = () => rows().findIndex((row) => row.contains(document.activeElement));
     const focusRow = (index: number) =>
         rows()[index]?.querySelector<HTMLElement>(".job-open a")?.focus();
-    const toggle = (toggled?: JobSummary) =>
-        onSelect(jobs.filter((job) => selected.includes(job) !== (job === toggled)));
+
+    function toggle(toggled?: JobSummary) {
+        const willBeSelected = (job: JobSummary) =>
+            job === toggled ? !selected.includes(job) : selected.includes(job);
+        onSelect(jobs.filter(willBeSelected));
+    }
 
     useShortcuts({
         j: () => focusRow(focusedIndex() + 1),

@@ -1,36 +1,44 @@
-// The limits of a queue, and the dialogs that limit or pause a job name, group, tag or argument.
+// The table of a queue's concurrency and rate limits, and the dialogs that limit or pause some of
+// its jobs. doc/guides/limits.md explains the options.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { post } from "../lib/api";
-import { criteria, duration, NONE, number } from "../lib/format";
+import { describeFilter, duration, NO_VALUE, number } from "../lib/format";
 import type { Limit, Queue } from "../lib/types";
 import { path, type Params } from "../lib/url";
 import { DialogButton } from "./action";
 import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
 import { Field, InputField, NoteField, NumberField, PauseFields } from "./form";
-import { Card } from "./page";
+import { Card, CardFooter } from "./page";
 import { SetBy } from "./set-by";
 import { Empty } from "./states";
-import { Pager, Table, type Column } from "./table";
+import { Table, type Column } from "./table";
 
-interface TargetProps {
+/**
+ * The jobs that a limit or pause applies to: those with one name, group (such as a customer), tag
+ * or argument. An empty target is the whole queue.
+ */
+type Target = Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
+
+interface PauseButtonProps {
     queues: string[];
-    /** Has one job name, group, tag or argument. Without any, it is the whole queue. */
-    target: Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
+    target: Target;
+    label?: string;
 }
 
-export const targetOf = ({ name, group, tag, arg }: TargetProps["target"]) => ({
+export const targetOf = ({ name, group, tag, arg }: Target) => ({
     name,
     group,
     tag,
     arg,
 });
-const describe = (target: TargetProps["target"]) => criteria(targetOf(target)) || "the whole queue";
+const describe = (target: Target) => describeFilter(targetOf(target)) || "the whole queue";
 
 const postToQueues = (queues: string[], action: string, params: Params) =>
     Promise.all(queues.map((queue) => post(path`queues/${queue}/${action}`, params)));
 
-export function PauseButton({ queues, target, label = "Pause" }: TargetProps & { label?: string }) {
+/** Pauses the target in each of the queues. The button is hidden if the target is empty. */
+export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProps) {
     async function pause(values: Record<string, string>) {
         await postToQueues(queues, "pause", { ...target, ...values });
         return `Paused ${describe(target)}.`;
@@ -43,10 +51,10 @@ export function PauseButton({ queues, target, label = "Pause" }: TargetProps & {
             <PauseFields />
         </Dialog>
     );
-    return criteria(target) ? <DialogButton label={label} dialog={dialog} /> : null;
+    return describeFilter(target) ? <DialogButton label={label} dialog={dialog} /> : null;
 }
 
-/** Without `limit`, the dialog asks for a group. */
+/** Edits `limit` or, without one, adds a limit for a group or for the whole queue. */
 export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Partial<Limit> }) {
     async function save(values: Record<string, string>) {
         await postToQueues(queues, "limit", { ...targetOf(limit ?? {}), ...values });
@@ -135,6 +143,11 @@ function usage(text: string, used: number | null) {
     );
 }
 
+function yesOrNo(value: boolean | null) {
+    if (value === null) return NO_VALUE;
+    return value ? "Yes" : "No";
+}
+
 const COLUMNS: Column<Limit>[] = [
     {
         title: "Applies to",
@@ -152,15 +165,15 @@ const COLUMNS: Column<Limit>[] = [
     {
         title: "Concurrency",
         cell: (limit) =>
-            limit.concurrency ? usage(number(limit.concurrency), limit.concurrency_used) : NONE,
+            limit.concurrency ? usage(number(limit.concurrency), limit.concurrency_used) : NO_VALUE,
     },
     {
         title: "Rate",
         cell: ({ rate, per, rate_used }) =>
-            rate ? usage(`${number(rate)} per ${duration(per)}`, rate_used) : NONE,
+            rate ? usage(`${number(rate)} per ${duration(per)}`, rate_used) : NO_VALUE,
     },
-    { title: "Weight", cell: ({ weight }) => weight ?? NONE },
-    { title: "Ordered", cell: ({ ordered }) => (ordered === null ? NONE : ordered ? "Yes" : "No") },
+    { title: "Weight", cell: ({ weight }) => weight ?? NO_VALUE },
+    { title: "Ordered", cell: ({ ordered }) => yesOrNo(ordered) },
     {
         title: "Actions",
         kind: "actions",
@@ -204,7 +217,7 @@ export function LimitsCard({ queue: { queue, limits, limits_complete } }: { queu
                 }
             />
             {!limits_complete && (
-                <Pager next={null}>Only the first {limits.length} limits are shown.</Pager>
+                <CardFooter>Only the first {limits.length} limits are shown.</CardFooter>
             )}
         </Card>
     );

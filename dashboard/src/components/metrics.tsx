@@ -7,6 +7,7 @@ import { Chart, type Series } from "./chart";
 import { Tabs } from "./form";
 import type { Stat } from "./page";
 
+/** The values are those of the URL parameter `minutes`. */
 const PERIODS = [
     { value: "60", label: "1 hour" },
     { value: "360", label: "6 hours" },
@@ -61,14 +62,17 @@ function recordedPoints({ series }: Overview) {
 }
 
 export function MetricsCharts({ overview }: { overview: Overview }) {
-    const { step, sampled_at } = overview;
+    const { step: intervalSeconds, sampled_at } = overview;
     const points = recordedPoints(overview);
     const times = points.map((point) => Date.parse(point.at) / 1000);
 
     // The last interval has not ended, so its count is divided by the time that has passed.
     const perMinute = (field: "done" | "failed") =>
         points.map((point) => {
-            const seconds = Math.min(step, secondsBetween(point.at, sampled_at ?? point.at));
+            const seconds = Math.min(
+                intervalSeconds,
+                secondsBetween(point.at, sampled_at ?? point.at),
+            );
             return seconds < MIN_RATE_SECONDS ? null : (60 * point[field]) / seconds;
         });
     const column = <K extends keyof Overview["series"][number]>(field: K) =>

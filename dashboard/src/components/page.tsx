@@ -65,6 +65,21 @@ export function Card({ title, aside, padded, children }: CardProps) {
     );
 }
 
+interface CardFooterProps {
+    /** Shown to the right of the text. */
+    buttons?: ComponentChildren;
+    children: ComponentChildren;
+}
+
+export function CardFooter({ buttons, children }: CardFooterProps) {
+    return (
+        <div class="card-footer">
+            <p>{children}</p>
+            <div class="row">{buttons}</div>
+        </div>
+    );
+}
+
 export interface Stat {
     label: string;
     value: string;

@@ -6,7 +6,7 @@ import type { Tone } from "./badge";
 interface ProgressProps {
     label: string;
     total: number;
-    /** The size of the part with each tone, from left to right. Only the first is progress. */
+    /** The size of each part by its color, from left to right. Screen readers get the first. */
     parts: Partial<Record<Tone, number>>;
 }
 
@@ -30,12 +30,13 @@ export function Progress({ label, total, parts }: ProgressProps) {
 
 type Counts = Pick<Flow, "total" | "done" | "failed"> & { skipped?: number };
 
-export function FlowProgress({ flow, of = "Flow" }: { flow: Counts; of?: string }) {
+/** Shows how many jobs of a flow (a chain, batch or graph) or of a Laravel batch have ended. */
+export function FlowProgress({ flow, noun = "Flow" }: { flow: Counts; noun?: string }) {
     const { total, done, failed, skipped = 0 } = flow;
     const parts = { success: done, danger: failed, neutral: skipped };
     return (
         <>
-            <Progress label={`${of} progress`} total={total} parts={parts} />
+            <Progress label={`${noun} progress`} total={total} parts={parts} />
             <div class="detail">
                 {number(done)} of {number(total)} done{failed > 0 && `, ${number(failed)} failed`}
             </div>

@@ -18,6 +18,7 @@ function statusOf({ paused, served, capacity, backlog }: Queue | QueueSummary) {
     if (paused) return "paused";
     if (capacity !== null && backlog >= capacity) return "full";
     if (served) return "active";
+    // `served` is null if the server cannot tell whether the queue has a worker.
     return served === false && backlog > 0 ? "no_worker" : "idle";
 }
 
@@ -43,6 +44,7 @@ export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | 
         try {
             await post(path`queues/${queue}/resume`);
         } catch (error) {
+            // A conflict means that the pause of all queues still applies to this one.
             if ((error as ApiError).code !== "conflict") throw error;
             openDialog(<ResumeAllDialog queue={queue} />);
             return null;
@@ -101,6 +103,7 @@ const COLUMNS: Column<QueueSummary>[] = [
 ];
 
 export function QueueTable({ list, filtered }: { list: QueueList; filtered?: boolean }) {
+    // The server has not finished its first count of the jobs.
     if (list.sampled_at === null) return <Loading />;
     const empty = filtered ? (
         <Empty icon={Layers} title="No queues match" />

@@ -1,4 +1,6 @@
-// The buttons that run a job again as a new job, and that retry it with edited arguments.
+// The buttons that run a job again as a new job, and that retry it with edited arguments. If the
+// server would refuse, the job's `rerun_refusal` or `edit_refusal` says why, and the dialog shows
+// that instead of the form.
 import { Pencil, Repeat } from "lucide-preact";
 import { post } from "../lib/api";
 import { jobLink, navigate } from "../lib/router";
@@ -64,7 +66,10 @@ export function RerunButton({ job }: { job: Job }) {
     return <DialogButton label="Run again" icon={Repeat} dialog={dialog} />;
 }
 
-/** `fresh` discards the stored steps, whose results came from the old arguments. */
+/**
+ * With `fresh`, the retry discards the saved results of the job's steps (see steps.tsx), because
+ * they came from the old arguments.
+ */
 export function EditButton({ job, fresh }: { job: Job; fresh?: boolean }) {
     async function retry(values: Record<string, string>) {
         await post(path`jobs/${job.id}/retry`, { fresh: fresh || null }, bodyOf(job, values));

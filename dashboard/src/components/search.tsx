@@ -1,23 +1,33 @@
-// The search box for jobs. It shows the terms of the current filter, and completes new ones.
-// It follows the pattern "Editable Combobox With List Autocomplete" of the ARIA Authoring Practices.
+// The search box for jobs. It shows each term of the current filter, such as "queue:mail", as a
+// removable chip, and suggests completions for the word being typed. Searching adds the typed terms
+// to the URL (see lib/filter.ts).
+//
+// It follows "Editable Combobox With List Autocomplete" of the ARIA Authoring Practices.
 import { Search, X } from "lucide-preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { complete, loadKnownValues, type Completion, type KnownValue } from "../lib/completions";
-import { filterLink, parseWords, splitWords, TERM_NAMES, TERMS, type Filter } from "../lib/filter";
+import {
+    filterLink,
+    formatTerm,
+    parseWords,
+    splitWords,
+    TERM_NAMES,
+    type Filter,
+} from "../lib/filter";
 import { useShortcuts } from "../lib/keys";
 import { refreshAll } from "../lib/poll";
 import { navigate } from "../lib/router";
 import { Name } from "./name";
 
 /** Lists the terms that the tabs do not show, each with a link that removes it. */
-function activeTerms(filter: Filter) {
+function termChips(filter: Filter) {
     const shown = { ...filter, state: null };
     if (shown.reason === "cancelled") shown.reason = null;
     const terms = TERM_NAMES.filter((term) => shown[term]).map((term) => ({
-        text: (term === "arg" ? "" : TERMS[term].prefix) + shown[term],
-        without: filterLink({ [term]: null }),
+        text: formatTerm(term, shown[term]!),
+        removeLink: filterLink({ [term]: null }),
     }));
-    if (filter.key) terms.push({ text: "one error", without: filterLink({ key: null }) });
+    if (filter.key) terms.push({ text: "one error", removeLink: filterLink({ key: null }) });
     return terms;
 }
 
@@ -28,13 +38,15 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
     const [error, setError] = useState("");
     const [isOpen, setOpen] = useState(false);
     const [values, setValues] = useState<KnownValue[]>([]);
+    // The highlighted completion is kept by its text, because the list changes as values load.
     const [activeText, setActiveText] = useState<string>();
 
-    const terms = activeTerms(filter);
-    const words = splitWords(text);
-    const lastWord = /\S$/.test(text) ? words.pop()! : "";
+    const terms = termChips(filter);
+    const finishedWords = splitWords(text);
+    // The last word is still being typed, unless a space follows it.
+    const lastWord = /\S$/.test(text) ? finishedWords.pop()! : "";
     const completions = isOpen ? complete(lastWord, values) : [];
-    const active = completions.findIndex((completion) => completion.text === activeText);
+    const activeIndex = completions.findIndex((completion) => completion.text === activeText);
 
     useShortcuts({ "/": () => input.current?.focus() });
     useEffect(() => {
@@ -42,8 +54,8 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
         if (isOpen) loadKnownValues(filter).then(setValues, () => {});
     }, [isOpen]);
     useEffect(() => {
-        document.getElementById(`${listId}-${active}`)?.scrollIntoView({ block: "nearest" });
-    }, [active]);
+        document.getElementById(`${listId}-${activeIndex}`)?.scrollIntoView({ block: "nearest" });
+    }, [activeIndex]);
 
     function edit(newText: string) {
         setText(newText);
@@ -65,19 +77,20 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
     }
 
     function accept(completion: Completion) {
-        if (completion.terms) search(words, completion.terms);
-        else edit([...words, completion.text].join(" "));
+        if (completion.terms) search(finishedWords, completion.terms);
+        else edit([...finishedWords, completion.text].join(" "));
     }
 
     function submit(event: SubmitEvent) {
         event.preventDefault();
-        if (completions[active]) accept(completions[active]);
+        if (completions[activeIndex]) accept(completions[activeIndex]);
         else search(splitWords(text));
     }
 
     function onKeyDown(event: KeyboardEvent) {
         if (event.key === "ArrowDown" || event.key === "ArrowUp") {
-            const next = event.key === "ArrowDown" ? active + 1 : Math.max(active, 0) - 1;
+            // An index of -1 means that nothing is highlighted. Going up from the top wraps around.
+            const next = event.key === "ArrowDown" ? activeIndex + 1 : Math.max(activeIndex, 0) - 1;
             event.preventDefault();
             setOpen(true);
             setActiveText(completions.at(next)?.text);
@@ -85,15 +98,15 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
             if (completions.length > 0) setOpen(false);
             else input.current?.blur();
         } else if (event.key === "Backspace" && !text && !event.repeat && terms.length > 0) {
-            navigate(terms.at(-1)!.without);
+            navigate(terms.at(-1)!.removeLink);
         }
     }
 
     return (
         <form class="search" role="search" onSubmit={submit}>
             <div class="row search-field">
-                {terms.map(({ text, without }) => (
-                    <a key={text} class="term" href={without} aria-label={`Remove ${text}`}>
+                {terms.map(({ text, removeLink }) => (
+                    <a key={text} class="term" href={removeLink} aria-label={`Remove ${text}`}>
                         <Name>{text}</Name>
                         <X />
                     </a>
@@ -105,7 +118,9 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
                     aria-autocomplete="list"
                     aria-controls={listId}
                     aria-expanded={completions.length > 0}
-                    aria-activedescendant={active >= 0 ? `${listId}-${active}` : undefined}
+                    aria-activedescendant={
+                        activeIndex >= 0 ? `${listId}-${activeIndex}` : undefined
+                    }
                     aria-keyshortcuts="/"
                     autocomplete="off"
                     autocapitalize="none"
@@ -142,7 +157,7 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
                         key={completion.text}
                         id={`${listId}-${index}`}
                         role="option"
-                        aria-selected={index === active}
+                        aria-selected={index === activeIndex}
                         onClick={() => accept(completion)}
                     >
                         <Name>{completion.text}</Name> <span class="muted">{completion.hint}</span>

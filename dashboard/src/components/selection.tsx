@@ -1,10 +1,11 @@
-// Acts on individual jobs, such as the selected rows of a list.
+// Buttons that retry, move, cancel or delete individual jobs, such as the selected rows of a list.
+// They send one request per job. bulk-actions.tsx defines the actions and their texts.
 import { post } from "../lib/api";
 import { plural } from "../lib/format";
 import type { JobSummary, State } from "../lib/types";
 import { path } from "../lib/url";
 import { DialogButton } from "./action";
-import { ACTIONS, dialogStyle, TargetQueueField, type Verb } from "./bulk-actions";
+import { actionParams, ACTIONS, dialogStyle, TargetQueueField, type Verb } from "./bulk-actions";
 import { Dialog } from "./dialog";
 
 const WAITING: State[] = ["ready", "delayed", "blocked"];
@@ -29,7 +30,7 @@ interface SelectionProps {
 
 /** Applies to those of the jobs that are in a suitable state, and is hidden if there is none. */
 export function SelectionButton({ verb, jobs, onApplied }: SelectionProps & { verb: Verb }) {
-    const { route, past, effect, destructive } = ACTIONS[verb];
+    const { route, resultVerb, effect, destructive } = ACTIONS[verb];
     const suitable = jobs.filter(({ state }) => STATES[verb].includes(state));
     // Submitting again after a failure must not repeat the action for the other jobs.
     const remaining = new Set(suitable.toSorted(byPushOrder));
@@ -39,14 +40,14 @@ export function SelectionButton({ verb, jobs, onApplied }: SelectionProps & { ve
         for (const job of remaining) {
             if (closed.aborted) break;
             try {
-                await post(path`jobs/${job.id}/${route}`, { to, hard: verb === "Stop" || null });
+                await post(path`jobs/${job.id}/${route}`, { to, ...actionParams(verb) });
                 remaining.delete(job);
             } catch (error) {
                 firstError ??= error as Error;
             }
         }
         onApplied?.();
-        const result = `${past} ${plural(suitable.length - remaining.size, "job")}.`;
+        const result = `${resultVerb} ${plural(suitable.length - remaining.size, "job")}.`;
         if (remaining.size === 0) return result;
         throw new Error(
             `${result} Skipped ${remaining.size}: ${firstError?.message ?? "stopped"}.`,

@@ -16,9 +16,9 @@ import {
 } from "lucide-preact";
 import { serverInfo } from "../lib/api";
 import { link, route } from "../lib/router";
-import { application, signOut } from "../lib/session";
+import { hostApplication, signOut } from "../lib/session";
 import { chooseTheme, theme } from "../lib/theme";
-import { useCurrentInView } from "./form";
+import { useScrollToCurrent } from "./form";
 
 const SECTIONS = [
     { section: "", label: "Overview", Icon: Gauge },
@@ -54,7 +54,7 @@ export function Brand() {
 
 export function Sidebar() {
     const info = serverInfo.value;
-    const nav = useCurrentInView(route.value.section);
+    const nav = useScrollToCurrent(route.value.section);
     const sections = SECTIONS.filter(({ section }) => section !== "batches" || info?.batches);
     return (
         <header class="sidebar">
@@ -92,7 +92,7 @@ export function Sidebar() {
                             </button>
                         ))}
                     </div>
-                    {!application && (
+                    {!hostApplication && (
                         <button class="button" onClick={() => signOut()}>
                             <LogOut />
                             Sign out

@@ -69,7 +69,7 @@ export function Loading() {
 }
 
 function Failure({ error, notFound }: { error: ApiError; notFound?: ComponentChildren }) {
-    // The shell shows the cause of an outage once for the whole screen.
+    // app.tsx shows the cause of an outage once for the whole screen.
     if (error.isOutage) {
         return (
             <Empty icon={CloudOff} title="No data">

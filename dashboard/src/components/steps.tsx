@@ -1,4 +1,8 @@
-// A job's steps on a time axis, what it runs or waits for, and the dialog that sends a signal.
+// The card "Steps" on a job's screen, which draws each step as a bar on a time axis.
+//
+// A step is a named part of a handler whose outcome is stored, so that a retry skips it. It runs a
+// function, sleeps, calls child jobs, or waits for a signal (a named value sent to the job). A step
+// can have an undo, which reverses it if the job fails. See doc/guides/steps.md.
 import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { post } from "../lib/api";
@@ -33,6 +37,7 @@ const KINDS = {
     signal: "Signal",
 };
 
+/** Says what a suspended job is waiting for. */
 export function explainWaiting({ name, kind, signals, due_at }: Waiting): ComponentChildren {
     const subject = <strong>{signals || name}</strong>;
     if (kind === "call") return <>Waiting for the child jobs of {subject}.</>;
@@ -51,6 +56,7 @@ export function explainWaiting({ name, kind, signals, due_at }: Waiting): Compon
     );
 }
 
+/** Says which step a running job is in. `step` is null until its worker has reported that. */
 export function explainRunning({ step, is_undo, since }: Running): ComponentChildren {
     if (step === null) {
         return (
@@ -68,6 +74,7 @@ export function explainRunning({ step, is_undo, since }: Running): ComponentChil
     );
 }
 
+/** A name can repeat in a loop, which gives the titles "send", "send #2" and so on. */
 function titleOf({ name, occurrence, kind }: Step): string {
     const title = occurrence > 0 ? `${name} #${occurrence + 1}` : name;
     return kind === "undo" ? `Undo ${title}` : title;
@@ -75,7 +82,7 @@ function titleOf({ name, occurrence, kind }: Step): string {
 
 const isInProgress = ({ status }: Step) => ["running", "waiting", "retrying"].includes(status);
 
-/** The end of an unfinished step is not known, so its span has no length. */
+/** Returns the period of a step's bar. It has no length if the job left the step unfinished. */
 function spanOf(step: Step, now: number): Span | null {
     if (!step.started_at) return null;
     const start = Date.parse(step.started_at);
@@ -84,7 +91,8 @@ function spanOf(step: Step, now: number): Span | null {
     return { start, end: Math.max(start, end), isBusy };
 }
 
-const lengthOf = ({ start, end }: Span) => (end > start ? duration((end - start) / 1000) : "<1 ms");
+const formatDuration = ({ start, end }: Span) =>
+    end > start ? duration((end - start) / 1000) : "<1 ms";
 
 function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string }) {
     async function retry() {
@@ -142,7 +150,7 @@ interface EntryProps extends StepProps {
 
 function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
     const error = errorText(step.error_class, step.error_message);
-    const hasLength = step.kind !== "signal" && step.status !== "unfinished";
+    const hasDuration = step.kind !== "signal" && step.status !== "unfinished";
     const tone = step.kind === "undo" && step.status === "done" ? "info" : toneOf(step.status);
     return (
         <li class={`tone-${tone}`}>
@@ -158,7 +166,7 @@ function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
                             </Badge>
                         )}
                     </span>
-                    <span class="step-duration">{hasLength && span && lengthOf(span)}</span>
+                    <span class="step-duration">{hasDuration && span && formatDuration(span)}</span>
                     <TimeBar scale={scale} span={span} />
                 </summary>
                 <StepDetails step={step} job={job} />
@@ -175,16 +183,18 @@ function unreportedSpan({ running, next }: StepList, now: number): Span | null {
     return { start, end: Math.max(start, now), isBusy: false };
 }
 
+/** The cursor of a page of steps is the index of its first step. */
 function StepsPager({ list: { steps, next, total } }: { list: StepList }) {
     const first = Number(route.value.query.after ?? 0);
+    const lastPageStart = Math.floor((total - 1) / STEPS_PER_PAGE) * STEPS_PER_PAGE;
+    const isPartOfList = steps.length > 0 && steps.length < total;
     return (
         <Pager
             previous={first > STEPS_PER_PAGE ? String(first - STEPS_PER_PAGE) : null}
             next={next}
-            last={next && String(total - 1 - ((total - 1) % STEPS_PER_PAGE))}
+            last={next && String(lastPageStart)}
         >
-            {steps.length > 0 &&
-                steps.length < total &&
+            {isPartOfList &&
                 `${number(first + 1)}–${number(first + steps.length)} of ${number(total)}`}
         </Pager>
     );
@@ -208,7 +218,6 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
                             key={`${step.kind} ${step.occurrence} ${step.name}`}
                             step={step}
                             job={job}
-
                             scale={scale}
                             isHealthy={job.state !== "dead" && list.undo?.state !== "undoing"}
                             span={spans[index] ?? null}
@@ -217,7 +226,7 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
                     {unreported && (
                         <li class="step-row tone-accent">
                             <span class="row muted">Since the last stored step</span>
-                            <span class="step-duration">{lengthOf(unreported)}</span>
+                            <span class="step-duration">{formatDuration(unreported)}</span>
                             <TimeBar scale={scale} span={unreported} />
                         </li>
                     )}

@@ -3,6 +3,7 @@ import { ChevronLeft, ChevronRight, ChevronsLeft, ChevronsRight } from "lucide-p
 import type { ComponentChildren } from "preact";
 import { number } from "../lib/format";
 import { linkWith, route } from "../lib/router";
+import { CardFooter } from "./page";
 
 export interface Column<Row> {
     title: string;
@@ -74,7 +75,7 @@ interface PagerProps {
     /** The cursor of the next page, which becomes the URL's `after` parameter. */
     next: string | null;
     nextLabel?: string;
-    /** The cursors of those pages, if the list can compute them. */
+    /** The cursors of the previous and the last page, if the list can compute them. */
     previous?: string | null;
     last?: string | null;
     /** A summary of the current page. */
@@ -84,35 +85,34 @@ interface PagerProps {
 export function Pager({ next, nextLabel = "Next page", previous, last, children }: PagerProps) {
     const isFirst = !route.value.query.after;
     if (isFirst && !next && !children) return null;
-    return (
-        <div class="card-footer">
-            <p>{children}</p>
-            <div class="row">
-                {!isFirst && (
-                    <a class="button" href={linkWith({})}>
-                        <ChevronsLeft />
-                        First page
-                    </a>
-                )}
-                {previous && (
-                    <a class="button" href={linkWith({ after: previous })}>
-                        <ChevronLeft />
-                        Previous page
-                    </a>
-                )}
-                {next && (
-                    <a class="button" href={linkWith({ after: next })}>
-                        {nextLabel}
-                        <ChevronRight />
-                    </a>
-                )}
-                {last && (
-                    <a class="button" href={linkWith({ after: last })}>
-                        Last page
-                        <ChevronsRight />
-                    </a>
-                )}
-            </div>
-        </div>
+
+    const buttons = (
+        <>
+            {!isFirst && (
+                <a class="button" href={linkWith({})}>
+                    <ChevronsLeft />
+                    First page
+                </a>
+            )}
+            {previous && (
+                <a class="button" href={linkWith({ after: previous })}>
+                    <ChevronLeft />
+                    Previous page
+                </a>
+            )}
+            {next && (
+                <a class="button" href={linkWith({ after: next })}>
+                    {nextLabel}
+                    <ChevronRight />
+                </a>
+            )}
+            {last && (
+                <a class="button" href={linkWith({ after: last })}>
+                    Last page
+                    <ChevronsRight />
+                </a>
+            )}
+        </>
     );
+    return <CardFooter buttons={buttons}>{children}</CardFooter>;
 }

@@ -1,4 +1,6 @@
-// The labels of a time axis, and a bar on it. Screen readers get the same times as text instead.
+// The axis labels and the bars in the chart of a job's steps (steps.tsx). lib/time-scale.ts
+// computes their positions, as fractions of the axis. Both are hidden from screen readers, which
+// get the same times as text.
 import { duration } from "../lib/format";
 import type { Span, TimeScale } from "../lib/time-scale";
 
@@ -9,6 +11,7 @@ const extent = (from: number, to: number) => ({
     width: `${(to - from) * 100}%`,
 });
 
+/** Labels each tick with the elapsed time, unless it is in an axis break or equals the next. */
 export function TimeAxis({ scale }: { scale: TimeScale }) {
     const labels = TICKS.map(scale.elapsedAt).map((ms) => ms !== null && duration(ms / 1000));
     return (
@@ -20,6 +23,7 @@ export function TimeAxis({ scale }: { scale: TimeScale }) {
     );
 }
 
+/** One row of the chart: a bar for `span`, over the hatched breaks where the axis is shortened. */
 export function TimeBar({ scale, span }: { scale: TimeScale; span: Span | null }) {
     return (
         <span class="time-track" aria-hidden="true">

@@ -79,20 +79,28 @@ function countsAsAttempt({ outcome }: Attempt) {
     return outcome !== "released" && outcome !== "stopped" && outcome !== "edited";
 }
 
+/** A dead job's screen already begins with the last stack trace, so the timeline omits it. */
+function lastErrorToShow({ last_error, state }: Job): Job["last_error"] {
+    if (last_error && state === "dead") return { ...last_error, location: null, trace: null };
+    return last_error;
+}
+
 export function Timeline({ job }: { job: Job }) {
-    const { history, last_error } = job;
-    // A dead job's page begins with its last stack trace.
-    const error =
-        last_error && job.state === "dead"
-            ? { ...last_error, location: null, trace: null }
-            : last_error;
-    // The summary of a recently completed job has only its last attempt.
-    const isSummary =
-        job.state === "done" && history.length < Math.min(job.attempt + job.releases, MAX_HISTORY);
-    const numbered = history.length < MAX_HISTORY && !isSummary;
-    const counted = history.filter(countsAsAttempt);
-    const titleOf = (attempt: Attempt) =>
-        numbered ? `Attempt ${counted.indexOf(attempt) + 1}` : "Attempt";
+    const { history } = job;
+
+    // Of most done jobs, the store keeps only a summary with the last attempt.
+    const expectedEntries = Math.min(job.attempt + job.releases, MAX_HISTORY);
+    const isSummary = job.state === "done" && history.length < expectedEntries;
+    const isComplete = history.length < MAX_HISTORY && !isSummary;
+
+    /** Attempts can be numbered only if none is missing. */
+    function titleOf(attempt: Attempt) {
+        if (!countsAsAttempt(attempt)) return "Run";
+        if (!isComplete) return "Attempt";
+        return `Attempt ${history.filter(countsAsAttempt).indexOf(attempt) + 1}`;
+    }
+
+    const error = lastErrorToShow(job);
     const explanation = explainState(job);
     // Only the last error has its complete message and stack trace. It is shown with its attempt.
     const errorIndex = history.findLastIndex(
@@ -116,13 +124,13 @@ export function Timeline({ job }: { job: Job }) {
                     <AttemptEntry
                         key={index}
                         attempt={attempt}
-                        title={countsAsAttempt(attempt) ? titleOf(attempt) : "Run"}
+                        title={titleOf(attempt)}
                         error={index === errorIndex ? error : null}
                     />
                 ))
                 .reverse()}
             <Entry state="enqueued" at={job.enqueued_at} title={<h3>Enqueued</h3>}>
-                {!numbered && (
+                {!isComplete && (
                     <p class="muted">
                         Only the last {isSummary ? "attempt is" : `${MAX_HISTORY} attempts are`}{" "}
                         kept.

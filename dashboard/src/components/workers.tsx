@@ -3,7 +3,7 @@ import { post } from "../lib/api";
 import { filterLink } from "../lib/filter";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
-import { BulkButton, recentlyFailedJobs } from "./bulk-actions";
+import { BulkButton, recentlyFailedJobFilters } from "./bulk-actions";
 import { Dialog } from "./dialog";
 import { PauseFields } from "./form";
 import { Name } from "./name";
@@ -11,7 +11,9 @@ import { Name } from "./name";
 /** A worker's id is HOST:PID:RANDOM. */
 const WORKER_ID = /^(.+):(\d+):[0-9a-f]{12}$/;
 
-/** A framework's own worker reports its host only in its id. */
+/**
+ * Reads the host from the id, because workers such as Laravel's queue:work report it only there.
+ */
 export const hostOf = (id: string) => WORKER_ID.exec(id)?.[1] ?? id;
 
 export function WorkerLinks({ id }: { id: string }) {
@@ -70,7 +72,7 @@ export function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
         <BulkButton
             label={`Pause ${nounOf(worker)} and retry`}
             verb="Retry"
-            filter={recentlyFailedJobs(filter)}
+            filter={recentlyFailedJobFilters(filter)}
             before={(values) => pause(worker, values)}
         >
             <PauseForm worker={worker} />

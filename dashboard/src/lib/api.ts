@@ -1,11 +1,18 @@
-// The client of the JSON API, which libjobqueue/server/openapi.json describes.
+// The client of the JSON API, which libjobqueue/server/openapi.json describes. get() and post() add
+// the credentials (see session.ts), and throw an ApiError for every kind of failure.
 import { signal } from "@preact/signals";
 import { parseReply } from "./json";
-import { application, signOut, token } from "./session";
+import { hostApplication, signOut, token } from "./session";
 import type { Info } from "./types";
 import { withQuery, type Params } from "./url";
 
 const TIMEOUT_MS = 60_000;
+
+/** These have no timeout: a bulk deletion can read the whole store, and a move a whole queue. */
+const SLOW_ENDPOINTS = /^bulk\/(delete|move)/;
+
+/** The `limit` of a request that wants as much of a list as one reply can hold. */
+export const MAX_PAGE_SIZE = 200;
 
 /** Smaller differences are ignored, because the Date header has a resolution of one second. */
 const MAX_CLOCK_ERROR_MS = 5000;
@@ -30,7 +37,7 @@ export class ApiError extends Error {
     }
 }
 
-/** Ages and the staleness of samples would be wrong in a browser whose clock is off. */
+/** Measures how far the browser's clock is off, so that times such as "3 s ago" stay right. */
 function noteServerTime(response: Response) {
     const difference = Date.parse(response.headers.get("Date") ?? "") - Date.now();
     clockOffsetMs = Math.abs(difference) > MAX_CLOCK_ERROR_MS ? difference : 0;
@@ -40,10 +47,10 @@ function noteServerTime(response: Response) {
 export const serverNow = () => Date.now() + clockOffsetMs;
 
 function headersFor(method: string): Record<string, string> {
-    if (!application) return { Authorization: `Bearer ${token.peek()}` };
-    const { csrfHeader, csrfToken } = application;
+    if (!hostApplication) return { Authorization: `Bearer ${token.peek()}` };
+    const { csrfHeader, csrfToken } = hostApplication;
     return {
-        // Frameworks then do not take this URL for the page to show after a login.
+        // These mark the request as AJAX, so a framework does not redirect to it after a login.
         Accept: "application/json",
         "X-Requested-With": "XMLHttpRequest",
         ...(method === "POST" && csrfHeader && { [csrfHeader]: csrfToken }),
@@ -59,18 +66,18 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
     let response: Response;
     try {
         // The URL is relative, so that the dashboard works under a path prefix.
-        response = await fetch(`${application ? application.base : "."}/api/${url}`, {
+        response = await fetch(`${hostApplication ? hostApplication.base : "."}/api/${url}`, {
             method,
             headers: { ...headersFor(method), ...(json && { "Content-Type": "application/json" }) },
             body: json,
-            redirect: application ? "manual" : "follow",
+            redirect: hostApplication ? "manual" : "follow",
             cache: "no-store",
-            // One request of an erasure reads the whole store, and one of a move a whole queue.
-            signal: /^bulk\/(delete|move)/.test(url) ? null : AbortSignal.timeout(TIMEOUT_MS),
+            signal: SLOW_ENDPOINTS.test(url) ? null : AbortSignal.timeout(TIMEOUT_MS),
         });
     } catch {
         throw new ApiError("unreachable", "The server did not respond.");
     }
+    // A late reply to an old token must not sign out a user who has entered a new one.
     if (response.status === 401 && sentToken === token.peek()) signOut({ rejected: true });
 
     noteServerTime(response);
@@ -80,7 +87,7 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
         .then(parseReply)
         .catch(() => null);
     if (response.ok && body) return body as T;
-    if (application && isDenied(response) && body?.error?.code !== "read_only") {
+    if (hostApplication && isDenied(response) && body?.error?.code !== "read_only") {
         const message = "Your session has expired, or you no longer have access. Reload the page.";
         throw new ApiError("denied", message, response.status);
     }

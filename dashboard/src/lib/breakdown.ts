@@ -3,7 +3,7 @@ import { get } from "./api";
 import type { Filter } from "./filter";
 import type { Breakdown, BreakdownValue } from "./types";
 
-/** Adds up the breakdowns of different jobs. The last one says how to continue. */
+/** Adds up the breakdowns of two separate sets of jobs. The result has the cursor of `b`. */
 export function mergeBreakdowns(a: Breakdown, b: Breakdown): Breakdown {
     const values = new Map<string, BreakdownValue>();
     for (const entry of [...a.values, ...b.values]) {
@@ -19,7 +19,10 @@ export function mergeBreakdowns(a: Breakdown, b: Breakdown): Breakdown {
     };
 }
 
-/** A request reads a bounded number of jobs, so this continues for up to `durationMs`. */
+/**
+ * One request counts only some of the jobs, so this follows the cursor `next` for up to
+ * `durationMs`. Before each further request, `showPartial` gets the counts so far.
+ */
 export async function loadBreakdown(
     filter: Filter,
     durationMs: number,

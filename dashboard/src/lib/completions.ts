@@ -1,6 +1,16 @@
-// Suggests how the last word in the search box could continue.
-import { get, serverInfo } from "./api";
-import { parseWord, TERM_NAMES, TERMS, WAITING_TABS, type Filter, type Term } from "./filter";
+// Autocompletion for the search box (components/search.tsx). It suggests the prefixes of filter
+// terms ("qu" gives "queue:"), and values that occur in the store ("ma" gives "queue:mail").
+// filter.ts defines the terms.
+import { get, MAX_PAGE_SIZE, serverInfo } from "./api";
+import {
+    formatTerm,
+    parseWord,
+    TERM_NAMES,
+    TERMS,
+    WAITING_TABS,
+    type Filter,
+    type Term,
+} from "./filter";
 import type { Breakdown, NameList, QueueList, WorkerList } from "./types";
 
 const MAX_VALUES_SHOWN = 10;
@@ -9,45 +19,51 @@ export interface Completion {
     /** What replaces the word. */
     text: string;
     hint?: string;
-    /** Missing if the text is only the start of a term, such as "queue:" or "customer=". */
+    /** The filter to apply. Missing if the user has to type more, as after "queue:". */
     terms?: Filter;
 }
 
-export type KnownValue = [Term, string];
+/** A value that can be suggested for a term, such as ["queue", "mail"]. */
+export type KnownValue = [term: Term, value: string];
 
-const known = (term: Term, values: (string | null)[]) =>
+const knownValues = (term: Term, values: (string | null)[]) =>
     values.flatMap((value): KnownValue[] => (value ? [[term, value]] : []));
 
 const FIXED_VALUES = [
-    ...known("state", [...WAITING_TABS, "running", "done", "dead", "cancelled"]),
-    ...known("newer_than", ["15m", "1h", "1d"]),
-    ...known("older_than", ["1h", "1d", "7d"]),
-    ...known("larger_than", ["10kB", "100kB", "1MB"]),
-    ...known("reason", ["attempts_exhausted", "timed_out", "crashed", "undo_failed"]),
+    ...knownValues("state", [...WAITING_TABS, "running", "done", "dead", "cancelled"]),
+    ...knownValues("newer_than", ["15m", "1h", "1d"]),
+    ...knownValues("older_than", ["1h", "1d", "7d"]),
+    ...knownValues("larger_than", ["10kB", "100kB", "1MB"]),
+    ...knownValues("reason", ["attempts_exhausted", "timed_out", "crashed", "undo_failed"]),
 ];
 
-/** Loads the names, queues and hosts, and the most common values among the first jobs of a tab. */
+/**
+ * Loads the job names, queues and hosts. Before those come the most common values, such as
+ * arguments and tags, among the first jobs that have the current state and queue.
+ */
 export async function loadKnownValues({ state, reason, queue }: Filter): Promise<KnownValue[]> {
-    const limit = 200;
-    const tabs = state
+    const limit = MAX_PAGE_SIZE;
+    const stateFilters = state
         ? [{ state, reason }]
         : ["waiting", "dead", "done"].map((state) => ({ state }));
     const [{ names }, { queues }, { workers }, ...breakdowns] = await Promise.all([
         get<NameList>("names", { sort: "done" }),
         get<QueueList>("queues", { limit }),
         get<WorkerList>("workers", { limit }),
-        ...tabs.map((tab) => get<Breakdown>("breakdown", { ...tab, queue, limit })),
+        ...stateFilters.map((filter) => get<Breakdown>("breakdown", { ...filter, queue, limit })),
     ]);
+
+    const commonValues = breakdowns
+        .flatMap(({ values }) => values)
+        .sort((a, b) => b.jobs - a.jobs)
+        .flatMap(({ field, value }) =>
+            field === "error" || field === "state" ? [] : knownValues(field, [value]),
+        );
     return [
-        ...breakdowns
-            .flatMap(({ values }) => values)
-            .sort((a, b) => b.jobs - a.jobs)
-            .flatMap(({ field, value }) =>
-                field === "error" || field === "state" ? [] : known(field, [value]),
-            ),
-        ...names.flatMap(({ display_name }) => known("name", [display_name])),
-        ...queues.flatMap(({ queue }) => known("queue", [queue])),
-        ...workers.flatMap(({ host }) => known("worker", [host])),
+        ...commonValues,
+        ...names.flatMap(({ display_name }) => knownValues("name", [display_name])),
+        ...queues.flatMap(({ queue }) => knownValues("queue", [queue])),
+        ...workers.flatMap(({ host }) => knownValues("worker", [host])),
     ];
 }
 
@@ -57,21 +73,32 @@ function completePrefix(word: string): Completion[] {
         .filter(({ text }) => text.startsWith(word) && text !== word);
 }
 
-export function complete(word: string, values: KnownValue[]): Completion[] {
-    const [typedTerm, typed] = parseWord(word);
-    const isPlainWord = typedTerm === "search" && typed === word;
-    const contains = (text: string) => text.toLowerCase().includes(typed.toLowerCase());
-    const found = new Map<string, Completion>();
+function completeValue(word: string, values: KnownValue[]): Completion[] {
+    const [typedTerm, typedValue] = parseWord(word);
+    // A word without a prefix can become a value of any term.
+    const isPlainWord = typedTerm === "search" && typedValue === word;
+    const matches = (text: string) => text.toLowerCase().includes(typedValue.toLowerCase());
+    const candidates = values.filter(
+        ([term, value]) => (isPlainWord || term === typedTerm) && matches(value),
+    );
 
-    for (const [term, value] of word ? [...values, ...FIXED_VALUES] : []) {
-        if ((!isPlainWord && term !== typedTerm) || !contains(value)) continue;
-        const text = term === "arg" ? value : TERMS[term].prefix + value;
-        const argument = value.split("=")[0]!;
-        if (term === "arg" && contains(argument)) {
-            found.set(argument, { text: `${argument}=`, hint: "argument" });
+    const distinct = new Map<string, Completion>();
+    for (const [term, value] of candidates) {
+        const [argumentName = ""] = value.split("=");
+        if (term === "arg" && matches(argumentName)) {
+            // "cust" suggests "customer=" once, instead of every customer.
+            distinct.set(argumentName, { text: `${argumentName}=`, hint: "argument" });
         } else {
-            found.set(text, { text, terms: { [term]: value } });
+            const text = formatTerm(term, value);
+            distinct.set(text, { text, terms: { [term]: value } });
         }
     }
-    return [...completePrefix(word), ...[...found.values()].slice(0, MAX_VALUES_SHOWN)];
+    return [...distinct.values()].slice(0, MAX_VALUES_SHOWN);
+}
+
+/** Returns the suggestions for the word being typed. `values` come from loadKnownValues(). */
+export function complete(word: string, values: KnownValue[]): Completion[] {
+    const prefixes = completePrefix(word);
+    if (!word) return prefixes;
+    return [...prefixes, ...completeValue(word, [...values, ...FIXED_VALUES])];
 }

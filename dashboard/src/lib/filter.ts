@@ -1,7 +1,12 @@
-// The filter of the job list: its terms in the URL and in the search box, and its API parameters.
+// The filter of the job list. It consists of terms, and a job must match all of them. This file
+// converts between a filter's three forms:
+//
+//     search box   queue:mail customer=42 timeout
+//     URL          #/jobs?queue=mail&arg=customer%3D42&search=timeout
+//     API          { queue: "mail", arg: "customer=42", search: "timeout" }
 import { link, linkWith, route } from "./router";
 
-/** The terms of a filter, by their parameter in both the URL and the API. */
+/** Each key is a parameter of the URL and the API. `prefix` introduces it in the search box. */
 export const TERMS = {
     name: { prefix: "name:", hint: "job type, such as SendInvoice" },
     arg: { prefix: "arg:", hint: "argument, or just type customer=42" },
@@ -21,12 +26,12 @@ export const TERMS = {
 export type Term = keyof typeof TERMS;
 export const TERM_NAMES = Object.keys(TERMS) as Term[];
 
-/** `key` selects the dead jobs with one error. Only links set it. */
+/** `key` identifies a group of dead jobs that have the same error. Only links set it. */
 export type Filter = Partial<Record<Term | "key", string | null>>;
 
 export const WAITING_TABS = ["waiting", "ready", "delayed", "retrying", "blocked"];
 
-/** Returns the API's filter for the URL. */
+/** Returns the filter in the current URL. To the API, a cancelled job is a kind of dead job. */
 export function readFilter(): Filter {
     const { query } = route.value;
     const filter: Filter = { state: query.state, key: query.key };
@@ -36,6 +41,7 @@ export function readFilter(): Filter {
     return filter.state === "any" ? { ...filter, state: null } : filter;
 }
 
+/** Returns the tab of the job list that a filter belongs to, or "" for the tab "All". */
 export const tabOf = ({ state, reason }: Filter) =>
     reason === "cancelled" ? reason : (state ?? "");
 
@@ -54,15 +60,26 @@ export const splitWords = (text: string) => text.match(/(?:"[^"]*"|\S)+/g) ?? []
 
 const unquote = (value: string) => value.replace(/^"([^"]*)"$/, "$1");
 
+/** The start of a word such as customer=42, which selects by an argument without a prefix. */
+const ARGUMENT_START = /^[\p{L}\d_.-]+=/u;
+
 /** Returns the term and value that a word of the search box stands for. */
-export function parseWord(word: string): [Term, string] {
+export function parseWord(word: string): [term: Term, value: string] {
     const prefixed = TERM_NAMES.find((term) => word.startsWith(TERMS[term].prefix));
-    const term = prefixed ?? (/^[\p{L}\d_.-]+=/u.test(word) ? "arg" : "search");
+    const term = prefixed ?? (ARGUMENT_START.test(word) ? "arg" : "search");
     const value = unquote(prefixed ? word.slice(TERMS[prefixed].prefix.length) : word);
+    // An argument can also have quotes around its value alone: to="Ada King".
     return [term, term === "arg" ? value.replace(/="([^"]*)"$/, "=$1") : value];
 }
 
-/** Throws if a word would be ignored, because an action would then affect too many jobs. */
+/** Returns a term as the search box shows it, such as "queue:mail" or "customer=42". */
+export const formatTerm = (term: Term, value: string) =>
+    term === "arg" ? value : TERMS[term].prefix + value;
+
+/**
+ * Builds a filter from the words of the search box. Throws for an empty or repeated term, because
+ * ignoring it would let an action such as "Delete all" affect more jobs than the user meant.
+ */
 export function parseWords(words: string[]): Filter {
     const filter: Filter = {};
     for (const word of words) {

@@ -1,6 +1,6 @@
 // Formats numbers, durations and times for display. Durations are in seconds, as in the API.
 
-export const NONE = "–";
+export const NO_VALUE = "–";
 
 const decimal = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const small = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 });
@@ -27,7 +27,7 @@ export function percent(fraction: number): string {
 
 /** "250 ms", "1.5 s", "3 min 20 s", "2 h 5 min", "3 d 4 h". */
 export function duration(seconds: number | null | undefined): string {
-    if (seconds == null) return NONE;
+    if (seconds == null) return NO_VALUE;
     if (seconds === 0) return "0 s";
     if (seconds < 0.01) return `${number(seconds * 1000)} ms`;
     if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
@@ -37,6 +37,7 @@ export function duration(seconds: number | null | undefined): string {
     return twoUnits(seconds / 3600, 24, "d", "h");
 }
 
+/** Formats `value` minor units, of which `ratio` make one major unit: 200 s is "3 min 20 s". */
 function twoUnits(value: number, ratio: number, major: string, minor: string): string {
     const rest = Math.floor(value % ratio);
     return `${Math.floor(value / ratio)} ${major}${rest > 0 ? ` ${rest} ${minor}` : ""}`;
@@ -50,8 +51,9 @@ export function secondsBetween(from: string, to: string): number {
 export function relative(time: string, now: number): string {
     const seconds = Math.trunc((Date.parse(time) - now) / 1000);
     if (seconds === 0) return "just now";
-    const text = duration(Math.abs(seconds)).split(" ").slice(0, 2).join(" ");
-    return seconds < 0 ? `${text} ago` : `in ${text}`;
+    // Only the larger unit of "3 min 20 s" is shown.
+    const [amount, unit] = duration(Math.abs(seconds)).split(" ");
+    return seconds < 0 ? `${amount} ${unit} ago` : `in ${amount} ${unit}`;
 }
 
 const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });
@@ -67,17 +69,19 @@ export const absolute = (time: string) => dateAndTime.format(new Date(time));
 export const clock = (epochSeconds: number) => timeOfDay.format(epochSeconds * 1000);
 export const zonedClock = (epochSeconds: number) => zonedTimeOfDay.format(epochSeconds * 1000);
 
+/** An amount of memory: "48 MiB", "1.5 GiB". */
 export function bytes(value: number | null | undefined): string {
-    if (!value) return NONE;
+    if (!value) return NO_VALUE;
     const mebibytes = value / 2 ** 20;
     return mebibytes < 1024 ? `${number(mebibytes)} MiB` : `${number(mebibytes / 1024)} GiB`;
 }
 
 /** The size of a payload, in the units of the filter `larger_than`: "312 B", "1.5 MB". */
 export function size(value: number | null): string {
-    if (!value) return NONE;
-    const exponent = Math.min(3, Math.floor(Math.log10(value) / 3));
-    return `${number(value / 1000 ** exponent)} ${["B", "kB", "MB", "GB"][exponent]}`;
+    if (!value) return NO_VALUE;
+    const units = ["B", "kB", "MB", "GB"];
+    const exponent = Math.min(units.length - 1, Math.floor(Math.log10(value) / 3));
+    return `${number(value / 1000 ** exponent)} ${units[exponent]}`;
 }
 
 /** Turns an identifier such as "attempts_exhausted" into "Attempts exhausted". */
@@ -91,7 +95,7 @@ export function truncate(text: string, length: number): string {
 }
 
 /** Describes a filter: "queue mail, tag user:7". */
-export function criteria(filter: object): string {
+export function describeFilter(filter: object): string {
     return Object.entries(filter)
         .flatMap(([name, value]) => {
             if (!value) return [];

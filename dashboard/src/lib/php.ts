@@ -1,5 +1,15 @@
-// Decodes the output of PHP's serialize() into plain data for display. The packages on npm reject
-// enums and references, or lose class names and the precision of integers.
+// Decodes the output of PHP's serialize(), so that a job's page can show the properties of a
+// Laravel job or Messenger message. The packages on npm reject enums and references, or lose class
+// names and the precision of integers.
+//
+// Each value begins with a letter for its type. Lengths and counts precede the content:
+//
+//     N;  b:1;  i:42;  d:1.5;             null, boolean, integer, float
+//     s:3:"Ada";  E:8:"Suit:Ace";         string, enum case
+//     a:1:{i:0;s:3:"Ada";}                array of keys and values
+//     O:4:"User":1:{s:2:"id";i:7;}        object with its properties
+//     C:4:"User":3:{abc}                  object that serializes itself
+//     r:2;  R:2;                          reference to an earlier value
 import type { Job } from "./types";
 
 /** PHP counts lengths in bytes, so the decoder works on strings with one character per byte. */
@@ -12,21 +22,28 @@ const toText = (bytes: string) =>
 function unserialize(bytes: string): unknown {
     let position = 0;
 
+    /** Reads past the next delimiter, which is not looked for in the first `skip` bytes. */
     function readUntil(delimiter: string, skip = 0) {
         const start = position;
         const end = bytes.indexOf(delimiter, start + skip);
-        if (end < 0 || !(skip >= 0)) throw new SyntaxError(`Expected ${delimiter}`);
+        if (end < 0 || skip < 0 || Number.isNaN(skip))
+            throw new SyntaxError(`Expected ${delimiter}`);
         position = end + delimiter.length;
         return bytes.slice(start, end);
     }
 
-    const readString = (open: string, close: string) =>
-        toText(readUntil(close, Number(readUntil(open))));
+    /** Reads a length, `open`, that many bytes and `close`. */
+    function readString(open: string, close: string) {
+        const length = Number(readUntil(open));
+        return toText(readUntil(close, length));
+    }
 
     function readEntries() {
         const entries: [string, unknown][] = [];
         for (let left = Number(readUntil(":{")); left > 0; left--) {
-            const key = bytes.startsWith("i:", position) ? readUntil(";").slice(2) : readValue();
+            const key = bytes.startsWith("i:", position)
+                ? readUntil(";").slice("i:".length)
+                : readValue();
             // The name of a private or protected property begins with its scope between NUL bytes.
             entries.push([String(key).replace(/^\0.*\0/, ""), readValue()]);
         }
@@ -36,7 +53,7 @@ function unserialize(bytes: string): unknown {
 
     function readValue(): unknown {
         const type = bytes[position];
-        position += 2;
+        position += 2; // The letter, and the ":" or ";" after it.
         switch (type) {
             case "N":
                 return null;
@@ -80,17 +97,25 @@ function unserialize(bytes: string): unknown {
     return readValue();
 }
 
-/** Returns the properties of a Laravel job or Messenger message, unless they are encrypted. */
+function decodeLaravelJob({ envelope }: { envelope: string }): unknown {
+    return unserialize(toBytes(JSON.parse(envelope).data.command));
+}
+
+function decodeMessengerMessage({ body }: { body: string }): unknown {
+    // Messenger applies addslashes(), and then Base64 if the result is not valid UTF-8.
+    const escaped = body.endsWith("}") ? toBytes(body) : atob(body);
+    const bytes = escaped.replace(/\\(.)/g, (_, next) => (next === "0" ? "\0" : next));
+    return (unserialize(bytes) as { message: unknown }).message;
+}
+
+/**
+ * Returns the properties of a Laravel job or Messenger message. Returns undefined if they are
+ * encrypted, and for any other kind of job.
+ */
 export function phpProperties({ name, payload }: Job): unknown {
     try {
-        if (name.startsWith("laravel:")) {
-            return unserialize(toBytes(JSON.parse(Object(payload).envelope).data.command));
-        }
-        // Messenger applies addslashes(), and then Base64 if the result is not valid UTF-8.
-        const { body } = payload as { body: string };
-        const escaped = body.endsWith("}") ? toBytes(body) : atob(body);
-        const bytes = escaped.replace(/\\(.)/g, (_, next) => (next === "0" ? "\0" : next));
-        return (unserialize(bytes) as { message: unknown }).message;
+        if (name.startsWith("laravel:")) return decodeLaravelJob(payload as { envelope: string });
+        return decodeMessengerMessage(payload as { body: string });
     } catch {
         return undefined;
     }

@@ -1,5 +1,6 @@
-// Keeps the data on the screen up to date. Polling stops while the tab is hidden, and the next
-// request for a resource is sent only after the previous one has finished.
+// The hooks usePoll() and useResource(), which load a component's data (a resource) and keep it up
+// to date. Polling stops while the tab is hidden, and the next request for a resource is sent only
+// after the previous one has finished.
 import { computed, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import { get, type ApiError } from "./api";
@@ -27,7 +28,7 @@ export interface Resource<T> {
 type Loader<T> = (stopped: AbortSignal, showPartial: (data: T) => void) => Promise<T>;
 
 /** Maps the `refresh` function of each resource on the screen to its current error. */
-const active = new Map<() => void, ApiError | undefined>();
+const activePolls = new Map<() => void, ApiError | undefined>();
 const errors = signal<(ApiError | undefined)[]>([]);
 
 /** Set while any resource on the screen cannot reach the server or the store. */
@@ -35,7 +36,7 @@ export const outage = computed(() => errors.value.find((error) => error?.isOutag
 
 /** Reloads everything on the screen now. */
 export function refreshAll() {
-    for (const refresh of active.keys()) refresh();
+    for (const refresh of activePolls.keys()) refresh();
 }
 
 /** Calls `load` repeatedly and reports each outcome. Returns a function that stops it. */
@@ -47,11 +48,12 @@ function startPolling<T>(
     const stopped = new AbortController();
     let resource: Resource<T> = {};
     let timer: number | undefined;
-    let loading = false;
-    let due = false;
+    let isLoading = false;
+    // A reload was requested. It waits while a request is running or the tab is hidden.
+    let isDue = false;
 
     function refresh() {
-        due = true;
+        isDue = true;
         void loadIfDue();
     }
 
@@ -60,37 +62,42 @@ function startPolling<T>(
     }
 
     async function loadIfDue() {
-        if (!due || loading || document.hidden) return;
+        if (!isDue || isLoading || document.hidden) return;
         clearTimeout(timer);
-        due = false;
-        loading = true;
+        isDue = false;
+        isLoading = true;
         const started = performance.now();
         resource = await load(stopped.signal, showPartial).then(
             (data) => ({ data }),
             (error: ApiError) => ({
+                // The previous data stays on the screen, unless the resource no longer exists.
                 data: error.status === 404 ? undefined : resource.data,
                 error,
             }),
         );
-        loading = false;
+        isLoading = false;
         if (stopped.signal.aborted) return;
 
-        active.set(refresh, resource.error);
-        errors.value = [...active.values()];
+        activePolls.set(refresh, resource.error);
+        errors.value = [...activePolls.values()];
         report(resource);
         scheduleNext(performance.now() - started);
     }
 
     function scheduleNext(elapsedMs: number) {
         if (resource.error?.code === "denied") return; // Signing in again reloads the page.
-        const delay = resource.error?.isOutage
-            ? RETRY_INTERVAL_MS
-            : Math.max(intervalMs, Math.min(elapsedMs * SLOW_REQUEST_FACTOR, MAX_SLOW_INTERVAL_MS));
-        if (due) void loadIfDue();
-        else if (delay !== ONCE) timer = setTimeout(refresh, delay);
+
+        if (isDue) {
+            void loadIfDue();
+        } else if (resource.error?.isOutage) {
+            timer = setTimeout(refresh, RETRY_INTERVAL_MS);
+        } else if (intervalMs !== ONCE) {
+            const slowIntervalMs = Math.min(elapsedMs * SLOW_REQUEST_FACTOR, MAX_SLOW_INTERVAL_MS);
+            timer = setTimeout(refresh, Math.max(intervalMs, slowIntervalMs));
+        }
     }
 
-    active.set(refresh, undefined);
+    activePolls.set(refresh, undefined);
     document.addEventListener("visibilitychange", loadIfDue);
     refresh();
 
@@ -98,8 +105,8 @@ function startPolling<T>(
         stopped.abort();
         clearTimeout(timer);
         document.removeEventListener("visibilitychange", loadIfDue);
-        active.delete(refresh);
-        errors.value = [...active.values()];
+        activePolls.delete(refresh);
+        errors.value = [...activePolls.values()];
     };
 }
 

@@ -22,6 +22,7 @@ function decode(segment: string): string {
 
 function readRoute(): Route {
     takeTokenFromUrl();
+    // The fragment is #/SECTION/ITEM?QUERY, and each part is optional.
     const [, section = "", item = "", query = ""] =
         /^#\/([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
     return { section, item: decode(item), query: Object.fromEntries(new URLSearchParams(query)) };
@@ -39,7 +40,7 @@ export const jobLink = (id: string) => link(`jobs/${encodeURIComponent(id)}`);
 export const jobTypeLink = (name: string) => link(`metrics/${encodeURIComponent(name)}`);
 export const flowLink = (id: string) => link(`flows/${encodeURIComponent(id)}`);
 
-/** Links to the current screen with changed parameters, at the first page unless `after` is given. */
+/** Links to the current screen with changed parameters, by default at its first page. */
 export function linkWith(changes: Params): string {
     const { section, item, query } = route.value;
     const path = item ? `${section}/${encodeURIComponent(item)}` : section;

@@ -1,12 +1,17 @@
-// The access token. It is kept in sessionStorage, so it is forgotten when the tab is closed.
+// How the user is authenticated, which depends on who serves the dashboard:
+//
+// - `jobqueue serve` requires an access token. The page keeps it in sessionStorage, so it is
+//   forgotten when the tab is closed.
+// - A host application (Laravel, Symfony, Django) uses its own login. It passes the dashboard's
+//   base URL and a CSRF token in <meta> elements.
 import { signal } from "@preact/signals";
 
 const meta = (name: string) =>
     document.querySelector<HTMLMetaElement>(`meta[name="${name}"]`)?.content;
 const base = meta("jobqueue-base");
 
-/** Set if an application serves the page. Its login then replaces the token. */
-export const application =
+/** The settings from the host application, or null under `jobqueue serve`. */
+export const hostApplication =
     base === undefined
         ? null
         : { base, csrfHeader: meta("csrf-header"), csrfToken: meta("csrf-token") ?? "" };
@@ -33,7 +38,7 @@ export function signOut({ rejected = false } = {}) {
 
 /** Signs in with a "#token=..." fragment, and removes it from the address bar. */
 export function takeTokenFromUrl() {
-    if (application || !location.hash.startsWith("#token=")) return;
+    if (hostApplication || !location.hash.startsWith("#token=")) return;
     // A token may contain "+", which URLSearchParams would turn into a space.
     const value = new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token");
     history.replaceState(null, "", "#/");

@@ -8,9 +8,10 @@ const darkQuery = matchMedia("(prefers-color-scheme: dark)");
 const systemIsDark = signal(darkQuery.matches);
 const choice = signal(localStorage.getItem(STORAGE_KEY));
 
-export const theme = computed<Theme>(() =>
-    (choice.value ? choice.value === "dark" : systemIsDark.value) ? "dark" : "light",
-);
+export const theme = computed<Theme>(() => {
+    const isDark = choice.value ? choice.value === "dark" : systemIsDark.value;
+    return isDark ? "dark" : "light";
+});
 
 export function chooseTheme(value: Theme) {
     localStorage.setItem(STORAGE_KEY, value);

@@ -1,17 +1,19 @@
-// Maps times to positions on an axis. The scale is linear, except that long idle periods are
-// shortened, so that a step of 20 ms remains visible next to a wait of a day.
+// Maps times to positions on the axis of the chart of a job's steps (components/steps.tsx). The
+// scale is linear, except that long idle periods are shortened to axis breaks, so that a step of 20
+// ms remains visible next to a wait of a day.
 
-/** Times are in milliseconds. A period is idle unless a busy span covers it. */
+/** A period of time, in milliseconds since the Unix epoch. */
 export interface Span {
     start: number;
     end: number;
+    /** True if code was running, and false if the job was only waiting. */
     isBusy: boolean;
 }
 
 /** Positions are fractions of the axis, from 0 to 1. */
 export interface TimeScale {
     start: number;
-    /** Accepts the start or end of a span. */
+    /** Returns the position of a time, which must be the start or end of one of the spans. */
     position: (time: number) => number;
     /** The idle periods that were shortened. */
     breaks: { from: number; to: number }[];
@@ -24,39 +26,54 @@ const MIN_BUSY_MS = 20;
 
 const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
 
-export function timeScale(spans: Span[]): TimeScale {
-    const times = [...new Set(spans.flatMap(({ start, end }) => [start, end]))];
-    times.sort((a, b) => a - b);
-    const origin = times[0] ?? 0;
-    const periods = times.slice(1).map((end, index) => {
+const lengthOf = ({ start, end }: Span) => end - start;
+
+/** Divides the axis at each of the sorted `times`. A period is busy if a busy span covers it. */
+function periodsBetween(times: number[], spans: Span[]): Span[] {
+    return times.slice(1).map((end, index) => {
         const start = times[index]!;
         const isBusy = spans.some((span) => span.isBusy && span.start <= start && span.end >= end);
         return { start, end, isBusy };
     });
+}
 
-    const lengthOf = ({ start, end }: Span) => end - start;
-    const busy = Math.max(sum(periods.filter(({ isBusy }) => isBusy).map(lengthOf)), MIN_BUSY_MS);
-    const isBreak = (period: Span) => !period.isBusy && lengthOf(period) > busy;
-    // However many breaks there are, they take less than half of the axis.
-    const breakWidth = busy / (periods.filter(isBreak).length + 2);
+/** Builds the scale that covers all spans, which may overlap. */
+export function timeScale(spans: Span[]): TimeScale {
+    const times = [...new Set(spans.flatMap(({ start, end }) => [start, end]))];
+    times.sort((a, b) => a - b);
+    const origin = times[0] ?? 0;
+    const periods = periodsBetween(times, spans);
+
+    // An idle period becomes a break if it is longer than all busy periods together.
+    const busyMs = Math.max(sum(periods.filter(({ isBusy }) => isBusy).map(lengthOf)), MIN_BUSY_MS);
+    const isBreak = (period: Span) => !period.isBusy && lengthOf(period) > busyMs;
+
+    // Widths are in milliseconds. However many breaks there are, their sum stays below busyMs.
+    const breakWidth = busyMs / (periods.filter(isBreak).length + 2);
     const widthOf = (period: Span) => (isBreak(period) ? breakWidth : lengthOf(period));
-    const total = sum(periods.map(widthOf));
+    const totalWidth = sum(periods.map(widthOf));
 
+    // The periods are placed side by side, each between the positions `from` and `to`.
     let offset = 0;
     const placed = periods.map((period) => {
-        const from = offset / total;
+        const from = offset / totalWidth;
         offset += widthOf(period);
-        return { ...period, from, to: offset / total };
+        return { ...period, from, to: offset / totalWidth };
     });
+
+    function elapsedAt(position: number) {
+        if (position === 0) return 0;
+        const period = placed.find(({ to }) => position <= to);
+        if (!period) return null;
+        if (isBreak(period) && position < period.to) return null;
+        const msBeforeEnd = (period.to - position) * totalWidth;
+        return Math.round(period.end - origin - msBeforeEnd);
+    }
+
     return {
         start: origin,
         position: (time) => placed.find(({ end }) => end === time)?.to ?? 0,
         breaks: placed.filter(isBreak),
-        elapsedAt(position) {
-            const period = placed.find(({ to }) => position <= to);
-            if (position === 0) return 0;
-            if (!period || (isBreak(period) && position < period.to)) return null;
-            return Math.round(period.end - origin - (period.to - position) * total);
-        },
+        elapsedAt,
     };
 }

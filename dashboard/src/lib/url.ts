@@ -1,5 +1,5 @@
 // Builds URLs for both the router and the API.
-import { application } from "./session";
+import { hostApplication } from "./session";
 
 export type Params = Record<string, string | number | boolean | null | undefined>;
 
@@ -14,7 +14,7 @@ export function withQuery(path: string, params: Params): string {
 
 /** Web servers and frameworks decode or reject "%2F" and "%5C", so those are encoded twice. */
 const encodeSegment = (value: string) =>
-    encodeURIComponent(application ? value.replace(/[%/\\]/g, encodeURIComponent) : value);
+    encodeURIComponent(hostApplication ? value.replace(/[%/\\]/g, encodeURIComponent) : value);
 
 /** A template tag that percent-encodes each value: path`queues/${name}/pause`. */
 export function path(parts: TemplateStringsArray, ...values: string[]): string {

@@ -18,6 +18,7 @@ type Batch = Pick<
 >;
 type BatchList = { batches: Batch[]; next: string | null };
 type BatchDetails = Batch & { failed_jobs: FailedJob[]; next: string | null };
+/** `is_dead` means that jobqueue has the job, and not only Laravel's table failed_jobs. */
 type FailedJob = { id: string; name: string | null; error: string | null; is_dead: boolean };
 
 const COLUMNS: Column<Batch>[] = [
@@ -27,7 +28,7 @@ const COLUMNS: Column<Batch>[] = [
         cell: ({ id, name }) => <a href={link(path`batches/${id}`)}>{name || id}</a>,
     },
     { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
-    { title: "Progress", kind: "text", cell: (row) => <FlowProgress flow={row} of="Batch" /> },
+    { title: "Progress", kind: "text", cell: (row) => <FlowProgress flow={row} noun="Batch" /> },
     { title: "Created", cell: ({ created_at }) => <Time at={created_at} /> },
     { title: "Finished", cell: ({ finished_at }) => <Time at={finished_at} /> },
 ];
@@ -102,7 +103,7 @@ export function BatchScreen({ id }: { id: string }) {
                             </Notice>
                         )}
                         <Card title="Progress" padded>
-                            <FlowProgress flow={batch} of="Batch" />
+                            <FlowProgress flow={batch} noun="Batch" />
                         </Card>
                         <Card title="Failed jobs">
                             <Table

@@ -1,13 +1,14 @@
-// Dead jobs, grouped by name and error.
+// The screen of dead jobs: those that have failed for good or were cancelled. They are grouped by
+// name and error, so that all jobs with one cause can be retried or deleted together.
 import { CircleCheck } from "lucide-preact";
 import { StateBadge } from "../components/badge";
 import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
 import { Name } from "../components/name";
-import { PageHeader } from "../components/page";
+import { CardFooter, PageHeader } from "../components/page";
 import { Empty, LoadedCard, Notice } from "../components/states";
-import { Count, Pager, Table, type Column } from "../components/table";
+import { Count, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { get } from "../lib/api";
 import { label, plural } from "../lib/format";
@@ -94,8 +95,8 @@ const COLUMNS: Column<DeadGroup>[] = [
     },
 ];
 
-function Groups({ scan }: { scan: DeadGroups }) {
-    const { groups } = scan;
+function Groups({ result }: { result: DeadGroups }) {
+    const { groups } = result;
     const { query } = route.value;
     return (
         <>
@@ -117,11 +118,11 @@ function Groups({ scan }: { scan: DeadGroups }) {
                 }
             />
             {groups.length > 0 && (
-                <Pager next={null}>
-                    {plural(scan.scanned, jobNoun())} in {plural(groups.length, "group")}
+                <CardFooter>
+                    {plural(result.scanned, jobNoun())} in {plural(groups.length, "group")}
                     {groups.length > MAX_GROUPS_SHOWN &&
                         `; the largest ${MAX_GROUPS_SHOWN} are shown`}
-                </Pager>
+                </CardFooter>
             )}
         </>
     );
@@ -129,8 +130,9 @@ function Groups({ scan }: { scan: DeadGroups }) {
 
 export function DeadScreen() {
     const { query } = route.value;
-    const resource = useResource(linkWith({}), loadGroups, query.scan ? ONCE : INTERVAL_MS);
-    const scan = resource.data;
+    const currentUrl = linkWith({});
+    const resource = useResource(currentUrl, loadGroups, query.scan ? ONCE : INTERVAL_MS);
+    const result = resource.data;
     return (
         <>
             <PageHeader
@@ -139,20 +141,20 @@ export function DeadScreen() {
             >
                 <Tabs label="Reason" param="reason" current={query.reason ?? ""} tabs={TABS} />
                 <Filters filters={[useQueueFilter()]} />
-                {scan && scan.groups.length > 0 && (
+                {result && result.groups.length > 0 && (
                     <>
                         <BulkButton verb="Retry" filter={filterOf()} />
                         <BulkButton verb="Delete" filter={filterOf()} />
                     </>
                 )}
             </PageHeader>
-            {scan && !scan.complete && (
+            {result && !result.complete && (
                 <Notice tone="info" title="Partial counts.">
-                    Only the newest {plural(scan.scanned, jobNoun())} were grouped.{" "}
+                    Only the newest {plural(result.scanned, jobNoun())} were grouped.{" "}
                     <a href={linkWith({ scan: "all" })}>Count all</a>
                 </Notice>
             )}
-            <LoadedCard resource={resource}>{(data) => <Groups scan={data} />}</LoadedCard>
+            <LoadedCard resource={resource}>{(data) => <Groups result={data} />}</LoadedCard>
         </>
     );
 }

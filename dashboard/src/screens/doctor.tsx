@@ -30,6 +30,7 @@ const COLUMNS: Column<Finding>[] = [
 
 const POLL_INTERVAL_MS = 250;
 
+/** Asks until the checks are complete. `refresh` makes the server ignore its cached findings. */
 async function runChecks(refresh: boolean, stopped: AbortSignal): Promise<Doctor> {
     for (;;) {
         const report = await get<Doctor>("doctor", { refresh });
@@ -61,22 +62,24 @@ function Report({ report: { findings, problems, sampled_at } }: { report: Doctor
 }
 
 export function DoctorScreen() {
-    // The checks are expensive, so the page is not reloaded. On a large store, it first shows the
-    // findings that the server has prepared.
-    const [run, setRun] = useState(0);
-    const report = useResource(`${run}`, (stopped) => runChecks(run > 0, stopped), ONCE);
+    // The checks are expensive, so only the button repeats them. The first load accepts findings
+    // that the server has cached.
+    const [reruns, setReruns] = useState(0);
+    const refresh = reruns > 0;
+    const report = useResource(`${reruns}`, (stopped) => runChecks(refresh, stopped), ONCE);
     const running = !report.data && !report.error;
+
+    function runAgain() {
+        if (!running) setReruns(reruns + 1);
+    }
+
     return (
         <>
             <PageHeader
                 title="Doctor"
                 subtitle="Checks the connection, the store's configuration and the workers."
             >
-                <button
-                    class="button"
-                    aria-disabled={running}
-                    onClick={() => running || setRun(run + 1)}
-                >
+                <button class="button" aria-disabled={running} onClick={runAgain}>
                     <RefreshCw />
                     Run again
                 </button>

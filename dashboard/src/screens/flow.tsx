@@ -1,4 +1,5 @@
-// One flow: its progress, and its members as a graph and as a table.
+// The screen of one flow: a chain, batch or graph of jobs, which are called its members. It shows
+// the flow's progress, and the members as a graph and as a table.
 import { Ban, RotateCcw } from "lucide-preact";
 import { DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
@@ -11,7 +12,16 @@ import { Loaded, Notice } from "../components/states";
 import { Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { post } from "../lib/api";
-import { compact, duration, label, NONE, number, percent, plural, truncate } from "../lib/format";
+import {
+    compact,
+    duration,
+    label,
+    NO_VALUE,
+    number,
+    percent,
+    plural,
+    truncate,
+} from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link } from "../lib/router";
 import type { Cancelled, Flow, FlowDetails, FlowMember, Retried } from "../lib/types";
@@ -20,12 +30,14 @@ import { path } from "../lib/url";
 function RetryDialog({ flow }: { flow: Flow }) {
     async function retry(_values: unknown, closed: AbortSignal) {
         let affected = 0;
-        let reply: Retried;
-        // The count ends the loop even if the retried jobs die again at once.
+        let hasMore: boolean;
+        // One request retries only some of the jobs. The comparison with flow.dead ends the loop
+        // even if the retried jobs die again at once.
         do {
-            reply = await post<Retried>(path`flows/${flow.id}/retry`);
+            const reply = await post<Retried>(path`flows/${flow.id}/retry`);
             affected += reply.affected;
-        } while (!reply.complete && reply.affected > 0 && affected < flow.dead && !closed.aborted);
+            hasMore = !reply.complete && reply.affected > 0 && affected < flow.dead;
+        } while (hasMore && !closed.aborted);
         return `Retried ${plural(affected, "job")}.`;
     }
     return (
@@ -85,7 +97,7 @@ const COLUMNS: Column<FlowMember>[] = [
                     <Name>{name ?? job_id}</Name>
                 </a>
             ) : (
-                (name ?? NONE)
+                (name ?? NO_VALUE)
             ),
     },
     { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
@@ -93,7 +105,7 @@ const COLUMNS: Column<FlowMember>[] = [
     {
         title: "Depends on",
         kind: "text",
-        cell: ({ after }) => truncate(after.join(", "), 200) || NONE,
+        cell: ({ after }) => truncate(after.join(", "), 200) || NO_VALUE,
     },
 ];
 

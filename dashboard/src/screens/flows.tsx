@@ -8,7 +8,7 @@ import { Empty } from "../components/states";
 import type { Column } from "../components/table";
 import { Time } from "../components/time";
 import { get } from "../lib/api";
-import { duration, label, NONE, secondsBetween } from "../lib/format";
+import { duration, label, NO_VALUE, secondsBetween } from "../lib/format";
 import { flowLink } from "../lib/router";
 import type { Flow, FlowList } from "../lib/types";
 
@@ -33,7 +33,7 @@ const COLUMNS: Column<Flow>[] = [
         title: "Duration",
         kind: "number",
         cell: ({ created_at, finished_at }) =>
-            finished_at ? duration(secondsBetween(created_at, finished_at)) : NONE,
+            finished_at ? duration(secondsBetween(created_at, finished_at)) : NO_VALUE,
     },
 ];
 
@@ -50,8 +50,12 @@ async function loadPage(queue?: string, after?: string): Promise<Page<Flow>> {
         hasMore ||= part.next !== null;
         from_queue = part.next_queue;
     } while (from_queue);
+
+    // Ids begin with the time of creation, so this puts the newest flows first.
     const rows = found.toSorted((a, b) => (a.id < b.id ? 1 : -1)).slice(0, PAGE_SIZE);
-    return { rows, next: hasMore || found.length > PAGE_SIZE ? (rows.at(-1)?.id ?? null) : null };
+    const hasNextPage = hasMore || found.length > PAGE_SIZE;
+    const lastId = rows.at(-1)?.id ?? null;
+    return { rows, next: hasNextPage ? lastId : null };
 }
 
 export function FlowsScreen() {

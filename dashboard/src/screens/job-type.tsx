@@ -1,4 +1,4 @@
-// The charts of one job type.
+// The screen with the charts of one job type (all jobs of one name): attempts, failures, run time.
 import { Chart, type Series } from "../components/chart";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
 import { PageHeader } from "../components/page";

@@ -1,272 +1,52 @@
-// One job: its steps, attempts, payload, result and properties.
-import {
-    Ban,
-    EyeOff,
-    OctagonX,
-    Play,
-    RefreshCcw,
-    RotateCcw,
-    Send,
-    Trash2,
-    Undo2,
-} from "lucide-preact";
+// The screen of one job: its error, arguments, result, attempts and properties. If its handler
+// saves its progress in steps, it also shows those (components/steps.tsx). The buttons are in
+// components/job-actions.tsx.
+import { EyeOff } from "lucide-preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { ActionButton, DialogButton } from "../components/action";
 import { ArgumentList } from "../components/arguments";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
-import { Dialog } from "../components/dialog";
-import { HistoryReach, useHistory } from "../components/history";
+import { HistoryCoverage, useHistory } from "../components/history";
+import { DeleteButton, JobActions } from "../components/job-actions";
 import { JobError } from "../components/job-error";
 import { JobProgress, shownState } from "../components/job-state";
 import { PauseButton } from "../components/limits";
 import { Name } from "../components/name";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
-import { EditButton, RerunButton } from "../components/rerun";
 import { SelectionButton } from "../components/selection";
 import { Empty, Loaded, Notice } from "../components/states";
-import {
-    explainRunning,
-    explainWaiting,
-    SignalDialog,
-    STEPS_PER_PAGE,
-    StepsCard,
-} from "../components/steps";
+import { explainRunning, explainWaiting, STEPS_PER_PAGE, StepsCard } from "../components/steps";
 import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
-import {
-    BeginAgainDialog,
-    PendingSteps,
-    UndoDialog,
-    UndoNotice,
-    WILL_BE_UNDONE,
-} from "../components/undo";
-import { post, serverInfo } from "../lib/api";
+import { UndoNotice } from "../components/undo";
+import { serverInfo } from "../lib/api";
 import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";
 import { ONCE, usePoll } from "../lib/poll";
-import { flowLink, jobLink, link, navigate, queueLink, route } from "../lib/router";
-import type { Cancelled, Job, StepList, Undo } from "../lib/types";
+import { flowLink, jobLink, link, queueLink, route } from "../lib/router";
+import type { Job, StepList } from "../lib/types";
 import { path } from "../lib/url";
 
 const INTERVAL_MS = 2000;
 
-type DialogProps = { job: Job; undo?: Undo | null };
-
-function DeleteDialog({ job, undo }: DialogProps) {
-    async function remove() {
-        await post(path`jobs/${job.id}/delete`);
-        navigate(link("jobs", { state: shownState(job) }));
-        return "Deleted the job.";
-    }
-    if (undo?.pending) {
-        return (
-            <Dialog
-                title="This job cannot be deleted"
-                submitLabel="Delete job"
-                dismissLabel="Keep job"
-                destructive
-                disabled
-                onSubmit={remove}
-            >
-                <p>
-                    These steps may still be in effect: <PendingSteps undo={undo} />. Deleting the
-                    job would not undo them, so it must finish or be undone first. To delete it
-                    anyway, use <code>jobqueue forget --without-undo</code>.
-                </p>
-            </Dialog>
-        );
-    }
+function ResultCard({ job }: { job: Job }) {
     return (
-        <Dialog title="Delete this job?" submitLabel="Delete job" destructive onSubmit={remove}>
-            <p>
-                The job <strong>{job.display_name}</strong> and its history will be deleted
-                permanently.
-            </p>
-        </Dialog>
-    );
-}
-
-function CancelDialog({ job }: { job: Job }) {
-    async function cancel() {
-        const { pending, undoing } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
-        if (undoing) return WILL_BE_UNDONE;
-        return pending ? "Asked the running job to stop." : "Cancelled the job.";
-    }
-    return (
-        <Dialog
-            title="Cancel this job?"
-            submitLabel="Cancel job"
-            dismissLabel="Keep job"
-            destructive
-            onSubmit={cancel}
-        >
-            <p>
-                The job <strong>{job.display_name}</strong> will not run. If it is running, it will
-                be asked to stop.
-            </p>
-        </Dialog>
-    );
-}
-
-function StopDialog({ job, undo }: DialogProps) {
-    const stop = () =>
-        post(path`jobs/${job.id}/cancel`, { hard: true }).then(() => "Stopping the job.");
-    return (
-        <Dialog title="Stop this job now?" submitLabel="Stop job" destructive onSubmit={stop}>
-            <p>
-                The job <strong>{job.display_name}</strong> will be interrupted, killed if it
-                continues, and kept as cancelled. An inline worker or a framework's own worker, such
-                as queue:work, cannot kill it.
-            </p>
-            {!!undo?.pending && (
-                <p>
-                    A worker will then undo <PendingSteps undo={undo} />.
-                </p>
-            )}
-        </Dialog>
-    );
-}
-
-function FreshRetryDialog({ job }: { job: Job }) {
-    async function retry() {
-        await post(path`jobs/${job.id}/retry`, { fresh: true });
-        return "Retried the job from the beginning.";
-    }
-    return (
-        <Dialog
-            title="Retry from the beginning?"
-            submitLabel="Retry fresh"
-            destructive
-            onSubmit={retry}
-        >
-            <p>
-                The steps and signals of <strong>{job.display_name}</strong> will be discarded.
-                Steps that have finished will run again, with the same idempotency keys. Nothing
-                will be undone.
-            </p>
-        </Dialog>
-    );
-}
-
-/** `steps` is undefined if the job has none. */
-type JobProps = { job: Job; steps?: StepList };
-
-const retryJob = (job: Job, message: string) => () =>
-    post(path`jobs/${job.id}/retry`).then(() => message);
-
-function LiveActions({ job, steps }: JobProps) {
-    const undo = steps?.undo;
-    const runNow = job.state === "delayed" && !steps?.waiting_for && (
-        <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
-    );
-    const stopNow = job.state === "reserved" && (
-        <DialogButton
-            label="Stop now"
-            icon={OctagonX}
-            variant="caution"
-            dialog={<StopDialog job={job} undo={undo} />}
-        />
-    );
-    // A step that ignores the cancellation can be stopped, but an undo cannot.
-    if (undo?.state === "undoing")
-        return (
-            <>
-                {runNow}
-                {job.cancel_requested && stopNow}
-            </>
-        );
-    return (
-        <>
-            {runNow}
-            {job.retrying && runNow && !job.edit_refusal && <EditButton job={job} />}
-            <DialogButton
-                label="Send signal"
-                icon={Send}
-                dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
-            />
-            <DialogButton
-                label={undo ? "Cancel and undo" : "Cancel job"}
-                icon={Ban}
-                variant="caution"
-                dialog={undo ? <UndoDialog job={job} undo={undo} /> : <CancelDialog job={job} />}
-            />
-            {stopNow}
-        </>
-    );
-}
-
-function DeadActions({ job, steps }: JobProps) {
-    const undo = steps?.undo;
-    if (undo?.state === "failed") {
-        return (
-            <ActionButton
-                label="Continue undoing"
-                icon={Undo2}
-                variant="primary"
-                run={retryJob(job, WILL_BE_UNDONE)}
-            />
-        );
-    }
-    if (undo?.state === "undone") {
-        return (
-            <DialogButton
-                label="Begin again"
-                icon={RefreshCcw}
-                dialog={<BeginAgainDialog job={job} />}
-            />
-        );
-    }
-    return (
-        <>
-            <ActionButton
-                label="Retry"
-                icon={RotateCcw}
-                variant="primary"
-                run={retryJob(job, "Retried the job.")}
-            />
-            <EditButton job={job} fresh={steps?.can_retry_fresh} />
-            {steps?.can_retry_fresh && (
-                <DialogButton
-                    label="Retry fresh"
-                    icon={RefreshCcw}
-                    dialog={<FreshRetryDialog job={job} />}
-                />
-            )}
-            {undo && (
-                <DialogButton
-                    label="Undo"
-                    icon={Undo2}
-                    variant="caution"
-                    dialog={<UndoDialog job={job} undo={undo} />}
-                />
-            )}
-        </>
-    );
-}
-
-function Actions(props: JobProps) {
-    if (props.job.state === "done") return <RerunButton job={props.job} />;
-    return props.job.state === "dead" ? <DeadActions {...props} /> : <LiveActions {...props} />;
-}
-
-type ValueProps = { title: string; value: unknown; error: string | null };
-
-function ValueCard({ title, value, error }: ValueProps) {
-    return (
-        <Card title={title}>
-            {error ? (
-                <p class="card-body muted">{error}</p>
+        <Card title="Result">
+            {job.result_error ? (
+                <p class="card-body muted">{job.result_error}</p>
             ) : (
-                <Json label={`${title} as JSON`} value={value} />
+                <Json label="Result as JSON" value={job.result} />
             )}
         </Card>
     );
 }
 
-/** The payload is folded if it is a framework's envelope, or has nothing but the arguments. */
+/**
+ * Shows the arguments above the raw payload. The payload is collapsed if it has nothing else, or if
+ * it is an envelope: a framework's serialized job, with a copy of its arguments in `$arguments`.
+ */
 function ArgumentsCard({ job }: { job: Job }) {
     const properties = useMemo(() => phpProperties(job), [job.payload]);
     const hasEnvelope = "$arguments" in Object(job.payload);
@@ -291,7 +71,7 @@ function ArgumentsCard({ job }: { job: Job }) {
     );
 }
 
-function UserData({ job }: { job: Job }) {
+function PayloadAndResult({ job }: { job: Job }) {
     if (job.payload_hidden) {
         return (
             <Card title="Payload">
@@ -304,16 +84,17 @@ function UserData({ job }: { job: Job }) {
     return (
         <>
             <ArgumentsCard job={job} />
-            {(job.result !== null || job.result_error) && (
-                <ValueCard title="Result" value={job.result} error={job.result_error} />
-            )}
+            {(job.result !== null || job.result_error) && <ResultCard job={job} />}
         </>
     );
 }
 
+/** The first tag of a job in a Laravel batch is "batch:UUID". */
+const laravelBatchId = ({ tags }: Job) => /^batch:([\w-]{36})$/.exec(tags[0] ?? "")?.[1];
+
 function Details({ job }: { job: Job }) {
     const { queue, group, display_name: name } = job;
-    const batch = serverInfo.value?.batches && /^batch:([\w-]{36})$/.exec(job.tags[0] ?? "")?.[1];
+    const batch = serverInfo.value?.batches && laravelBatchId(job);
     return (
         <Card
             title="Details"
@@ -358,10 +139,10 @@ function Details({ job }: { job: Job }) {
     );
 }
 
-/** Adapters set these for their own use. */
+/** The framework adapters set these options and context entries for their own use. */
 const isInternal = (name: string) => name.startsWith("$") || name === "record_starts_from";
 
-/** The only list among the options is the tags, which the details show. */
+/** Shows a job's options or context. It omits the only list, the tags, which Details shows. */
 function MapCard({ title, map }: { title: string; map: object | null }) {
     const entries = Object.entries(map ?? {}).filter(
         ([name, value]) => !isInternal(name) && !Array.isArray(value),
@@ -374,12 +155,16 @@ function MapCard({ title, map }: { title: string; map: object | null }) {
     );
 }
 
+/**
+ * A framework's job has a prefixed name, such as "laravel:SendInvoice". If the framework limits the
+ * tries itself, the stored option is 0 (unlimited), which would mislead the user.
+ */
 function shownOptions({ name, display_name, options }: Job) {
-    const isDelegated = name !== display_name && String(options?.tries) === "0";
-    return isDelegated ? { ...options, tries: "counted by the framework" } : options;
+    const frameworkCountsTries = name !== display_name && String(options?.tries) === "0";
+    return frameworkCountsTries ? { ...options, tries: "counted by the framework" } : options;
 }
 
-function Body({ job, steps }: JobProps) {
+function Body({ job, steps }: { job: Job; steps?: StepList }) {
     return (
         <>
             {steps?.undo && <UndoNotice job={job} undo={steps.undo} />}
@@ -395,7 +180,7 @@ function Body({ job, steps }: JobProps) {
                     <JobError {...job.last_error} />
                 </Card>
             )}
-            <UserData job={job} />
+            <PayloadAndResult job={job} />
             {!!steps?.total && <StepsCard list={steps} job={job} />}
             <div class="with-aside">
                 <div class="stack">
@@ -431,7 +216,7 @@ function NotFound() {
     return (
         <>
             The job may have been deleted, or have finished too long ago.{" "}
-            <HistoryReach history={useHistory()} />
+            <HistoryCoverage history={useHistory()} />
         </>
     );
 }
@@ -443,16 +228,22 @@ export function JobScreen({ id }: { id: string }) {
     const resource = usePoll<Job>(path`jobs/${id}`, {}, intervalMs);
     const job = resource.data;
     useEffect(() => setDoneId(job?.state === "done" ? id : ""), [job]);
-    const list = usePoll<StepList>(
+
+    const stepList = usePoll<StepList>(
         path`jobs/${id}/steps`,
         { after: route.value.query.after, limit: STEPS_PER_PAGE },
         intervalMs,
     );
-    // The address may have only a part of the id.
+    const hasSteps = stepList.data?.total || stepList.data?.undo;
+    const steps = hasSteps ? stepList.data : undefined;
+    // A missing job and an outage are already reported for the whole screen.
+    const isReported = stepList.error?.status === 404 || stepList.error?.isOutage;
+
+    // If the URL has an abbreviated id, this replaces it with the full one.
     useEffect(() => {
         if (job && job.id !== id) location.replace(jobLink(job.id));
     }, [job?.id]);
-    const steps = list.data?.total || list.data?.undo ? list.data : undefined;
+
     return (
         <>
             <PageHeader
@@ -464,23 +255,16 @@ export function JobScreen({ id }: { id: string }) {
                 }}
                 badge={job && <StateBadge state={shownState(job)} />}
             >
-                {/* What an action does depends on the undos, so it waits for the steps. */}
-                {job && (list.data || list.error) && <Actions job={job} steps={steps} />}
+                {/* Which buttons apply depends on the steps, so those must be loaded first. */}
+                {job && (stepList.data || stepList.error) && <JobActions job={job} steps={steps} />}
                 {job && <SelectionButton verb="Move" jobs={[job]} />}
-                {job && job.state !== "reserved" && (
-                    <DialogButton
-                        label="Delete"
-                        icon={Trash2}
-                        variant="caution"
-                        dialog={<DeleteDialog job={job} undo={steps?.undo} />}
-                    />
-                )}
+                {job && job.state !== "reserved" && <DeleteButton job={job} undo={steps?.undo} />}
             </PageHeader>
             <Loaded resource={resource} notFound={<NotFound />}>
                 {(data) => (
                     <>
-                        {list.error?.status !== 404 && list.error && !list.error.isOutage && (
-                            <Notice tone="danger">{list.error.message}</Notice>
+                        {stepList.error && !isReported && (
+                            <Notice tone="danger">{stepList.error.message}</Notice>
                         )}
                         <Body job={data} steps={steps} />
                     </>

@@ -1,12 +1,20 @@
-// Lists the jobs that match a filter, with their counts by state and what they have in common.
+// The screen "Jobs". From top to bottom, it has:
+//
+// - the search box, whose filter is kept in the URL (lib/filter.ts);
+// - a tab for each state, with its number of jobs;
+// - the breakdown: the most common job types, arguments and errors among the jobs;
+// - the matching jobs or, if there is no filter beyond a queue, the newest ones.
+//
+// A filter by more than state and queue is a search. The server must then read the jobs one by one,
+// so the counts and the list arrive in parts.
 import { ChartLine, Inbox, SearchX } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { BreakdownColumns, describeBreakdown } from "../components/breakdown";
 import { Tabs } from "../components/form";
-import { HistoryReach, useHistory } from "../components/history";
+import { HistoryCoverage, useHistory } from "../components/history";
 import { JobError } from "../components/job-error";
 import { JobList } from "../components/job-list";
-import { Card, PageHeader } from "../components/page";
+import { Card, CardFooter, PageHeader } from "../components/page";
 import { SearchBox } from "../components/search";
 import { Empty, LoadedCard, Notice } from "../components/states";
 import { Pager } from "../components/table";
@@ -16,32 +24,42 @@ import { loadBreakdown, valuesOf } from "../lib/breakdown";
 import { isSearch, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";
 import { compact, label, plural } from "../lib/format";
 import { ONCE, usePoll, useResource } from "../lib/poll";
-import { jobTypeLink, link, linkWith, route } from "../lib/router";
+import { jobTypeLink, linkWith, route } from "../lib/router";
 import type { Breakdown, History, Job, JobPage, NewestJobs, Overview } from "../lib/types";
-import { path, type Params } from "../lib/url";
+import { path, withQuery, type Params } from "../lib/url";
 
 const INTERVAL_MS = 5000;
 const BREAKDOWN_INTERVAL_MS = 15_000;
 const PAGE_SIZE = 50;
+/** How long a search keeps requesting parts of its list, and of its counts. */
 const SEARCH_MS = 60_000;
 const COUNTING_MS = 10_000;
 const MIN_BREAKDOWN_JOBS = 10;
-const STATE_TABS = ["", ...WAITING_TABS, "running", "done", "dead", "cancelled"];
+const ALL_TAB = "";
+const STATE_TABS = [ALL_TAB, ...WAITING_TABS, "running", "done", "dead", "cancelled"];
 
 /** A search is not repeated automatically, because it reads many jobs. */
 const intervalOf = (filter: Filter, intervalMs: number) => (isSearch(filter) ? ONCE : intervalMs);
 
-function useBreakdown(filter: Filter, isNeeded: boolean, isExhaustive: boolean) {
-    const durationMs = isExhaustive ? Infinity : isSearch(filter) ? COUNTING_MS : 0;
-    return useResource<Breakdown | undefined>(
-        link("", { ...filter, isNeeded, isExhaustive }),
-        // Only the list can select by signal.
-        async (stopped, showPartial) =>
-            isNeeded && !filter.signal
-                ? loadBreakdown(filter, durationMs, stopped, showPartial)
-                : undefined,
-        isExhaustive ? ONCE : intervalOf(filter, BREAKDOWN_INTERVAL_MS),
-    ).data;
+interface BreakdownOptions {
+    /** If false, nothing is loaded. A hook cannot be called conditionally. */
+    enabled: boolean;
+    /** The user has clicked "Count all", so no time limit applies. */
+    countAll: boolean;
+}
+
+function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
+    async function load(stopped: AbortSignal, showPartial: (total: Breakdown) => void) {
+        // The API's breakdown does not support the term `signal`.
+        if (!enabled || filter.signal) return undefined;
+        // Without a search, the first request already finds enough jobs.
+        const timeLimitMs = isSearch(filter) ? COUNTING_MS : 0;
+        return loadBreakdown(filter, countAll ? Infinity : timeLimitMs, stopped, showPartial);
+    }
+
+    const key = withQuery("breakdown", { ...filter, enabled, countAll });
+    const intervalMs = countAll ? ONCE : intervalOf(filter, BREAKDOWN_INTERVAL_MS);
+    return useResource<Breakdown | undefined>(key, load, intervalMs).data;
 }
 
 /** Maps each tab to its count, given the counts by state. Retrying jobs are among the waiting. */
@@ -51,7 +69,7 @@ function countsOfTabs(states: Record<string, number | null | undefined>) {
     const waiting = sum("ready", "delayed", "blocked");
     const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, sum(tab)]));
     const all = waiting + sum("reserved", "done", "dead", "cancelled");
-    return Object.assign(counts, { "": all, waiting, running: sum("reserved") });
+    return Object.assign(counts, { [ALL_TAB]: all, waiting, running: sum("reserved") });
 }
 
 interface StateTabsProps {
@@ -113,6 +131,7 @@ function MostCommon({ breakdown, filter, onCountAll }: MostCommonProps) {
     );
 }
 
+/** When all listed jobs have the same error, this shows it with the stack trace of one of them. */
 function SharedError({ id }: { id: string }) {
     const job = usePoll<Job>(path`jobs/${id}`, {}, ONCE).data;
     return (
@@ -128,7 +147,7 @@ function SharedError({ id }: { id: string }) {
 
 type ListProps = { filter: Filter; queues: string[] };
 
-function Newest(props: ListProps) {
+function NewestList(props: ListProps) {
     const list = usePoll<NewestJobs>("newest", { queue: props.filter.queue }, INTERVAL_MS);
     const empty = <Empty icon={Inbox} title="No jobs" />;
     return (
@@ -137,10 +156,10 @@ function Newest(props: ListProps) {
                 <>
                     <JobList {...props} jobs={jobs} hasMore={false} empty={empty} />
                     {jobs.length > 0 && (
-                        <Pager next={null}>
+                        <CardFooter>
                             The newest jobs{!complete && ", except those behind a long backlog"}.
                             Choose a state to see more.
-                        </Pager>
+                        </CardFooter>
                     )}
                 </>
             )}
@@ -155,13 +174,10 @@ async function loadPage(
     showPartial: (page: JobPage) => void,
 ) {
     const deadline = performance.now() + SEARCH_MS;
+    const mayContinue = () => performance.now() < deadline && !stopped.aborted;
+
     let list = await get<JobPage>("jobs", { ...params, limit: PAGE_SIZE });
-    while (
-        list.next &&
-        list.jobs.length < PAGE_SIZE &&
-        performance.now() < deadline &&
-        !stopped.aborted
-    ) {
+    while (list.next && list.jobs.length < PAGE_SIZE && mayContinue()) {
         showPartial(list);
         const limit = PAGE_SIZE - list.jobs.length;
         const part = await get<JobPage>("jobs", { ...params, limit, after: list.next });
@@ -178,7 +194,7 @@ function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
     return <Empty icon={Inbox} title={`No ${tabOf(filter)} jobs`} />;
 }
 
-function Listing(props: ListProps) {
+function MatchingList(props: ListProps) {
     const { filter } = props;
     const { after } = route.value.query;
     const list = useResource<JobPage>(
@@ -187,7 +203,8 @@ function Listing(props: ListProps) {
         intervalOf(filter, INTERVAL_MS),
     );
     const jobs = list.data?.jobs ?? [];
-    const hasStopped = !list.isPartial && list.data?.complete === false && jobs.length < PAGE_SIZE;
+    const ranOutOfTime =
+        !list.isPartial && list.data?.complete === false && jobs.length < PAGE_SIZE;
 
     return (
         <>
@@ -197,7 +214,7 @@ function Listing(props: ListProps) {
                     Choosing a state or a queue makes it faster.
                 </Notice>
             )}
-            {hasStopped && (
+            {ranOutOfTime && (
                 <Notice tone="info" title="Partial results.">
                     More jobs may match. Continue the search below, or choose a state or a queue.
                 </Notice>
@@ -213,7 +230,7 @@ function Listing(props: ListProps) {
                         />
                         <Pager
                             next={list.isPartial ? null : page.next}
-                            nextLabel={hasStopped ? "Continue search" : undefined}
+                            nextLabel={ranOutOfTime ? "Continue search" : undefined}
                         >
                             {isSearch(filter) &&
                                 `Searched ${plural(page.scanned, "job")} and found ${jobs.length}.`}
@@ -233,18 +250,26 @@ function Listing(props: ListProps) {
 
 export function JobsScreen() {
     const filter = readFilter();
-    const address = linkWith({});
-    const [exhaustiveAddress, setExhaustiveAddress] = useState("");
-    const isExhaustive = exhaustiveAddress === address;
-    const isNarrowed = !!(filter.state || filter.reason || filter.key);
+    const hasState = !!(filter.state || filter.reason || filter.key);
+    const showsNewest = !hasState && !isSearch(filter);
+    const List = showsNewest ? NewestList : MatchingList;
+
+    // "Count all" applies only to the filter for which it was clicked.
+    const currentUrl = linkWith({});
+    const [countAllUrl, setCountAllUrl] = useState("");
+    const countAll = countAllUrl === currentUrl;
+
+    // During a search, the tabs need the matches in every state.
     const allStates = { ...filter, state: null, reason: null, key: null };
-    const matches = useBreakdown(allStates, isSearch(allStates), isExhaustive);
-    const List = isNarrowed || isSearch(filter) ? Listing : Newest;
-    // Without a filter, the question is usually what fills the queues.
-    const counted = List === Newest ? { ...filter, state: "waiting" } : filter;
-    const countsAllStates = !isNarrowed && isSearch(filter);
-    const narrowed = useBreakdown(counted, !countsAllStates, isExhaustive);
-    const breakdown = countsAllStates ? matches : narrowed;
+    const matches = useBreakdown(allStates, { enabled: isSearch(allStates), countAll });
+
+    // The breakdown describes the current tab, so a search on the tab "All" reuses those matches.
+    // Without a filter it describes the waiting jobs, to show what fills the queues.
+    const reusesMatches = !hasState && isSearch(filter);
+    const breakdownFilter = showsNewest ? { ...filter, state: "waiting" } : filter;
+    const tabBreakdown = useBreakdown(breakdownFilter, { enabled: !reusesMatches, countAll });
+    const breakdown = reusesMatches ? matches : tabBreakdown;
+
     const history = useHistory(filter.queue);
     const queues = breakdown ? valuesOf(breakdown, "queue").map(({ value }) => value) : [];
 
@@ -263,14 +288,14 @@ export function JobsScreen() {
             {breakdown && breakdown.jobs >= MIN_BREAKDOWN_JOBS && (
                 <MostCommon
                     breakdown={breakdown}
-                    filter={counted}
-                    onCountAll={() => setExhaustiveAddress(address)}
+                    filter={breakdownFilter}
+                    onCountAll={() => setCountAllUrl(currentUrl)}
                 />
             )}
             <List filter={filter} queues={queues} />
             {(!filter.state || filter.state === "done") && (
                 <p class="muted">
-                    <HistoryReach history={history} />
+                    <HistoryCoverage history={history} />
                 </p>
             )}
             <p class="muted shortcuts">

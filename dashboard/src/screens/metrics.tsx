@@ -4,10 +4,10 @@ import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
 import { Name } from "../components/name";
-import { PageHeader } from "../components/page";
+import { CardFooter, PageHeader } from "../components/page";
 import { Empty, LoadedCard } from "../components/states";
-import { Count, Pager, Table, type Column } from "../components/table";
-import { bytes, duration, NONE, number, percent, plural } from "../lib/format";
+import { Count, Table, type Column } from "../components/table";
+import { bytes, duration, NO_VALUE, number, percent, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobTypeLink, queueLink, route } from "../lib/router";
 import type { NameList, NameMetrics } from "../lib/types";
@@ -22,7 +22,7 @@ const ORDERS = [
     { value: "peak_memory", label: "Most memory" },
 ];
 
-function columns(span: number): Column<NameMetrics>[] {
+function columns(periodSeconds: number): Column<NameMetrics>[] {
     return [
         {
             title: "Job",
@@ -45,14 +45,18 @@ function columns(span: number): Column<NameMetrics>[] {
             ),
         },
         { title: "Done", kind: "number", cell: (row) => <Count value={row.done} /> },
-        { title: "Per hour", kind: "number", cell: (row) => number((3600 * row.done) / span) },
+        {
+            title: "Per hour",
+            kind: "number",
+            cell: (row) => number((3600 * row.done) / periodSeconds),
+        },
         { title: "Failed", kind: "number", cell: (row) => <Count value={row.failed} danger /> },
         {
             title: "Failure rate",
             kind: "number",
             cell: (row) => {
                 const rate = failureRate(row);
-                return rate === null ? NONE : percent(rate);
+                return rate === null ? NO_VALUE : percent(rate);
             },
         },
         { title: "Average", kind: "number", cell: (row) => duration(row.run_mean) },
@@ -90,10 +94,11 @@ export function MetricsScreen() {
                             rowKey={(row) => `${row.queue},${row.name ?? ""}`}
                             empty={<Empty icon={Timer} title={`No jobs ran in ${period.label}`} />}
                         />
-                        <Pager next={null}>
-                            {total > names.length &&
-                                `The first ${names.length} of ${plural(total, "name")}.`}
-                        </Pager>
+                        {total > names.length && (
+                            <CardFooter>
+                                The first {names.length} of {plural(total, "name")}.
+                            </CardFooter>
+                        )}
                     </>
                 )}
             </LoadedCard>

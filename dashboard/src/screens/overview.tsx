@@ -1,12 +1,13 @@
 // The first screen: totals and charts for all queues.
-import { BacklogCard, dueJobs } from "../components/breakdown";
+import { BacklogCard, countDueJobs } from "../components/breakdown";
 import { FailingCard } from "../components/failing";
 import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable } from "../components/queue-table";
-import { SampleStatus } from "../components/sample";
+import { SampleStatus } from "../components/sample-status";
 import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
+import { MAX_PAGE_SIZE } from "../lib/api";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
@@ -19,7 +20,7 @@ const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
     const oldest = totals.oldest_ready_age;
-    const unready =
+    const noteIfNoneReady =
         totals.blocked > 0
             ? `${compact(totals.blocked)} blocked by limits or pauses`
             : "no job is ready";
@@ -27,7 +28,7 @@ function currentStats({ totals }: Overview): Stat[] {
         {
             label: "Backlog",
             value: compact(totals.backlog),
-            note: oldest === null ? unready : `oldest ${duration(oldest)}`,
+            note: oldest === null ? noteIfNoneReady : `oldest ${duration(oldest)}`,
             href: link("jobs", { state: "waiting" }),
         },
         {
@@ -42,7 +43,7 @@ function currentStats({ totals }: Overview): Stat[] {
 
 /** Workers report the jobs that were running at their last heartbeat. */
 function LongestRunning() {
-    const { data } = usePoll<WorkerList>("workers", { limit: 200 }, WORKERS_INTERVAL_MS);
+    const { data } = usePoll<WorkerList>("workers", { limit: MAX_PAGE_SIZE }, WORKERS_INTERVAL_MS);
     const jobs = (data?.workers ?? [])
         .flatMap((worker) => worker.jobs.filter((job) => job.started_at))
         .sort((a, b) => a.started_at!.localeCompare(b.started_at!));
@@ -61,8 +62,8 @@ function LongestRunning() {
 
 export function OverviewScreen() {
     const overview = useOverview();
-    const queues = usePoll<QueueList>("queues", { limit: 200 });
-    const fullest = queues.data?.queues.toSorted((a, b) => dueJobs(b) - dueJobs(a))[0];
+    const queues = usePoll<QueueList>("queues", { limit: MAX_PAGE_SIZE });
+    const fullest = queues.data?.queues.toSorted((a, b) => countDueJobs(b) - countDueJobs(a))[0];
     return (
         <>
             <PageHeader

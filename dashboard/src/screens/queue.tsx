@@ -10,7 +10,7 @@ import { LimitsCard } from "../components/limits";
 import { MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
 import { PageHeader, Stats, type Stat } from "../components/page";
 import { PauseQueueButton, QueueBadge } from "../components/queue-table";
-import { SampleStatus } from "../components/sample";
+import { SampleStatus } from "../components/sample-status";
 import { SetBy } from "../components/set-by";
 import { Loaded } from "../components/states";
 import { post } from "../lib/api";

@@ -2,7 +2,7 @@
 import { Filters } from "../components/form";
 import { PageHeader } from "../components/page";
 import { QueueTable } from "../components/queue-table";
-import { SampleStatus } from "../components/sample";
+import { SampleStatus } from "../components/sample-status";
 import { LoadedCard } from "../components/states";
 import { Pager } from "../components/table";
 import { plural } from "../lib/format";

@@ -13,7 +13,8 @@ import { jobLink } from "../lib/router";
 import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
 import { path } from "../lib/url";
 
-const HELD = {
+/** A schedule is "held" while workers cannot push its job for one of these reasons. */
+const HELD_REASONS = {
     queue_paused: "The queue is paused",
     queue_full: "The queue is full",
     not_declared: "No worker declares it",
@@ -22,16 +23,23 @@ const HELD = {
     unreadable: "Damaged, or written by a later version",
 };
 
-/** A worker pushes the job within about a second of its time. The rest allows for older data. */
+/** Workers push the job within about a second, but the data on the screen can be older. */
 const OVERDUE_AFTER_MS = 15_000;
 
-function Status({ schedule: { paused, held, next_run_at, queue } }: { schedule: Schedule }) {
+function stateOf({ paused, held, next_run_at }: Schedule) {
+    if (paused) return "paused";
+    if (held) return "held";
     const isLate = next_run_at && serverNow() - Date.parse(next_run_at) > OVERDUE_AFTER_MS;
-    const state = paused ? "paused" : held ? "held" : isLate ? "overdue" : "active";
+    return isLate ? "overdue" : "active";
+}
+
+function Status({ schedule }: { schedule: Schedule }) {
+    const { held, queue } = schedule;
+    const state = stateOf(schedule);
     return (
         <>
             <StateBadge state={state} />
-            {held && <div class="detail">{HELD[held]}</div>}
+            {held && <div class="detail">{HELD_REASONS[held]}</div>}
             {state === "overdue" && <div class="detail">Needs a worker on the queue {queue}</div>}
         </>
     );

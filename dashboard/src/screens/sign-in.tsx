@@ -1,4 +1,4 @@
-// Asks for the access token.
+// Asks for the access token of `jobqueue serve`.
 import { useEffect } from "preact/hooks";
 import { InputField, readForm } from "../components/form";
 import { Brand } from "../components/sidebar";
@@ -24,7 +24,6 @@ export function SignInScreen() {
                 <InputField
                     label="Token"
                     hint="The contents of --token-file, or the token in the URL that the server printed."
-
                     type="password"
                     name="token"
                     autocomplete="current-password"

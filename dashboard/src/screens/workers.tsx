@@ -12,7 +12,7 @@ import {
     ResumeWorkerButton,
     StopWorkerButton,
 } from "../components/workers";
-import { bytes, NONE, plural } from "../lib/format";
+import { bytes, NO_VALUE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, queueLink, route } from "../lib/router";
 import type { Worker, WorkerList } from "../lib/types";
@@ -38,6 +38,10 @@ export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved
     );
 }
 
+/**
+ * A worker without a `host` is a "manual consumer": a loop outside jobqueue that reserves jobs,
+ * such as Laravel's queue:work. An "inline" worker runs jobs without child processes.
+ */
 const COLUMNS: Column<Worker>[] = [
     {
         title: "Worker",
@@ -48,7 +52,10 @@ const COLUMNS: Column<Worker>[] = [
                     <Name>{name ?? host ?? "Manual consumer"}</Name>
                 </strong>{" "}
                 {state !== "running" && <StateBadge state={state} />}
-                <div class="detail">{host && `${name ? `${host}, ` : ""}pid ${pid}`}</div>
+                <div class="detail">
+                    {host && name && `${host}, `}
+                    {host && `pid ${pid}`}
+                </div>
                 <a
                     class="id"
                     href={link("jobs", { worker: id })}
@@ -77,7 +84,7 @@ const COLUMNS: Column<Worker>[] = [
     {
         title: "Processes",
         kind: "number",
-        cell: ({ processes, host }) => processes || (host ? "Inline" : NONE),
+        cell: ({ processes, host }) => processes || (host ? "Inline" : NO_VALUE),
     },
     { title: "Memory", kind: "number", cell: ({ memory }) => bytes(memory) },
     { title: "Started", cell: ({ started_at }) => <Time at={started_at} /> },

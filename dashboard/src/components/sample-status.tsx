@@ -1,5 +1,5 @@
-// Shows the age of a sample. The server counts the jobs of all queues in the background, and does
-// so less often if counting is slow.
+// A badge that says whether the numbers on the screen are current. They come from a sample: the
+// server counts the jobs of all queues in the background, and less often if counting is slow.
 import { relative } from "../lib/format";
 import { outage } from "../lib/poll";
 import { Badge } from "./badge";
@@ -7,6 +7,7 @@ import { useNow } from "./time";
 
 const STALE_AFTER_MS = 60_000;
 
+/** `sampledAt` is undefined while the screen loads, and null until the server has a sample. */
 export function SampleStatus({ sampledAt }: { sampledAt: string | null | undefined }) {
     const now = useNow();
     if (sampledAt === undefined) return null;

@@ -1,0 +1,233 @@
+// The buttons on a job's screen, such as Retry, Cancel and Delete, with their confirmations.
+//
+// Which buttons appear depends on the job's state. If its handler saves its progress in steps, it
+// also depends on their undos: the compensating actions that reverse them (see undo.tsx).
+import { Ban, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2, Undo2 } from "lucide-preact";
+import { post } from "../lib/api";
+import { link, navigate } from "../lib/router";
+import type { Cancelled, Job, StepList, Undo } from "../lib/types";
+import { path } from "../lib/url";
+import { ActionButton, DialogButton } from "./action";
+import { Dialog } from "./dialog";
+import { shownState } from "./job-state";
+import { EditButton, RerunButton } from "./rerun";
+import { SignalDialog } from "./steps";
+import { BeginAgainDialog, PendingSteps, UndoDialog, WILL_BE_UNDONE } from "./undo";
+
+type DialogProps = { job: Job; undo?: Undo | null };
+
+function DeleteDialog({ job, undo }: DialogProps) {
+    async function remove() {
+        await post(path`jobs/${job.id}/delete`);
+        navigate(link("jobs", { state: shownState(job) }));
+        return "Deleted the job.";
+    }
+    if (undo?.pending) {
+        return (
+            <Dialog
+                title="This job cannot be deleted"
+                submitLabel="Delete job"
+                dismissLabel="Keep job"
+                destructive
+                disabled
+                onSubmit={remove}
+            >
+                <p>
+                    These steps may still be in effect: <PendingSteps undo={undo} />. Deleting the
+                    job would not undo them, so it must finish or be undone first. To delete it
+                    anyway, use <code>jobqueue forget --without-undo</code>.
+                </p>
+            </Dialog>
+        );
+    }
+    return (
+        <Dialog title="Delete this job?" submitLabel="Delete job" destructive onSubmit={remove}>
+            <p>
+                The job <strong>{job.display_name}</strong> and its history will be deleted
+                permanently.
+            </p>
+        </Dialog>
+    );
+}
+
+function CancelDialog({ job }: { job: Job }) {
+    async function cancel() {
+        const { pending, undoing } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
+        if (undoing) return WILL_BE_UNDONE;
+        return pending ? "Asked the running job to stop." : "Cancelled the job.";
+    }
+    return (
+        <Dialog
+            title="Cancel this job?"
+            submitLabel="Cancel job"
+            dismissLabel="Keep job"
+            destructive
+            onSubmit={cancel}
+        >
+            <p>
+                The job <strong>{job.display_name}</strong> will not run. If it is running, it will
+                be asked to stop.
+            </p>
+        </Dialog>
+    );
+}
+
+function StopDialog({ job, undo }: DialogProps) {
+    const stop = () =>
+        post(path`jobs/${job.id}/cancel`, { hard: true }).then(() => "Stopping the job.");
+    return (
+        <Dialog title="Stop this job now?" submitLabel="Stop job" destructive onSubmit={stop}>
+            <p>
+                The job <strong>{job.display_name}</strong> will be interrupted, killed if it
+                continues, and kept as cancelled. An inline worker or a framework's own worker, such
+                as queue:work, cannot kill it.
+            </p>
+            {!!undo?.pending && (
+                <p>
+                    A worker will then undo <PendingSteps undo={undo} />.
+                </p>
+            )}
+        </Dialog>
+    );
+}
+
+function FreshRetryDialog({ job }: { job: Job }) {
+    async function retry() {
+        await post(path`jobs/${job.id}/retry`, { fresh: true });
+        return "Retried the job from the beginning.";
+    }
+    return (
+        <Dialog
+            title="Retry from the beginning?"
+            submitLabel="Retry fresh"
+            destructive
+            onSubmit={retry}
+        >
+            <p>
+                The steps and signals of <strong>{job.display_name}</strong> will be discarded.
+                Steps that have finished will run again, with the same idempotency keys. Nothing
+                will be undone.
+            </p>
+        </Dialog>
+    );
+}
+
+/** `steps` is undefined if the job has none. */
+type JobProps = { job: Job; steps?: StepList };
+
+const retryJob = (job: Job, message: string) => () =>
+    post(path`jobs/${job.id}/retry`).then(() => message);
+
+function UnfinishedActions({ job, steps }: JobProps) {
+    const undo = steps?.undo;
+    const canRunNow = job.state === "delayed" && !steps?.waiting_for;
+    const runNow = canRunNow && (
+        <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
+    );
+    const stopNow = job.state === "reserved" && (
+        <DialogButton
+            label="Stop now"
+            icon={OctagonX}
+            variant="caution"
+            dialog={<StopDialog job={job} undo={undo} />}
+        />
+    );
+
+    // A step that ignores the cancellation can be stopped, but an undo cannot.
+    if (undo?.state === "undoing") {
+        return (
+            <>
+                {runNow}
+                {job.cancel_requested && stopNow}
+            </>
+        );
+    }
+
+    return (
+        <>
+            {runNow}
+            {job.retrying && canRunNow && !job.edit_refusal && <EditButton job={job} />}
+            <DialogButton
+                label="Send signal"
+                icon={Send}
+                dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
+            />
+            <DialogButton
+                label={undo ? "Cancel and undo" : "Cancel job"}
+                icon={Ban}
+                variant="caution"
+                dialog={undo ? <UndoDialog job={job} undo={undo} /> : <CancelDialog job={job} />}
+            />
+            {stopNow}
+        </>
+    );
+}
+
+function DeadActions({ job, steps }: JobProps) {
+    const undo = steps?.undo;
+    if (undo?.state === "failed") {
+        return (
+            <ActionButton
+                label="Continue undoing"
+                icon={Undo2}
+                variant="primary"
+                run={retryJob(job, WILL_BE_UNDONE)}
+            />
+        );
+    }
+    if (undo?.state === "undone") {
+        return (
+            <DialogButton
+                label="Begin again"
+                icon={RefreshCcw}
+                dialog={<BeginAgainDialog job={job} />}
+            />
+        );
+    }
+    return (
+        <>
+            <ActionButton
+                label="Retry"
+                icon={RotateCcw}
+                variant="primary"
+                run={retryJob(job, "Retried the job.")}
+            />
+            <EditButton job={job} fresh={steps?.can_retry_fresh} />
+            {steps?.can_retry_fresh && (
+                <DialogButton
+                    label="Retry fresh"
+                    icon={RefreshCcw}
+                    dialog={<FreshRetryDialog job={job} />}
+                />
+            )}
+            {undo && (
+                <DialogButton
+                    label="Undo"
+                    icon={Undo2}
+                    variant="caution"
+                    dialog={<UndoDialog job={job} undo={undo} />}
+                />
+            )}
+        </>
+    );
+}
+
+export function JobActions(props: JobProps) {
+    if (props.job.state === "done") return <RerunButton job={props.job} />;
+    return props.job.state === "dead" ? (
+        <DeadActions {...props} />
+    ) : (
+        <UnfinishedActions {...props} />
+    );
+}
+
+export function DeleteButton(props: DialogProps) {
+    return (
+        <DialogButton
+            label="Delete"
+            icon={Trash2}
+            variant="caution"
+            dialog={<DeleteDialog {...props} />}
+        />
+    );
+}
