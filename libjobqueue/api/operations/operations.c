@@ -133,6 +133,13 @@ static int migrate(operation_call *call)
     return jobq_queue_migrate(call->handle);
 }
 
+static int ping(operation_call *call)
+{
+    const int64_t microseconds = jobq_queue_ping(call->handle);
+
+    return microseconds < 0 ? (int)microseconds : 0;
+}
+
 static int advance_time(operation_call *call)
 {
     return jobq_queue_advance_time(call->handle, call->duration.integer);
@@ -704,6 +711,7 @@ struct jobq_operation {
 /* clang-format off */
 static const jobq_operation operations[] = {
     {"migrate", migrate, ONE, {NULL}},
+    {"ping", ping, ONE, {NULL}},
     {"advance_time", advance_time, ONE, {PARAMETER(duration, "seconds", DURATION, false, 0)}},
     {"label_writes", label_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},

@@ -44,6 +44,10 @@ class AdminMethods(_core.Queue):
         """Creates or updates the schema. Does nothing if it is up to date."""
         self._administer("migrate")
 
+    def _ping(self) -> None:
+        """Raises StoreError unless the store answers. The cost does not depend on its size."""
+        self._administer("ping")
+
     def _advance_time(self, seconds: Seconds) -> None:
         self._administer("advance_time", seconds)
 

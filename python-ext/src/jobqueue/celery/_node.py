@@ -87,7 +87,7 @@ class Node:
             self._started_steps.append(step)
         if signals.worker_ready.receivers:
             try:
-                self.worker.queue.queues()  # tests the connection
+                self.worker.queue._ping()
             except QueueError:  # the worker reports it, and run_timers() continues from here
                 return
         self._send_ready()

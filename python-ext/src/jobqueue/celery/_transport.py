@@ -382,5 +382,5 @@ class Transport(virtual.Transport):
     def establish_connection(self, *args: Any, **options: Any) -> Any:
         if str(self.app.conf.result_backend).startswith("rpc"):
             raise ImproperlyConfigured(RPC)
-        _call_store(self.app, self.app.queue.queues)  # tests the connection
+        _call_store(self.app, self.app.queue._ping)
         return super().establish_connection(*args, **options)
