@@ -36,7 +36,7 @@ def test_process_result_keeps_its_output(app):
 def test_unserializable_result_throws_only_when_it_is_used(app):
     app.php("Fixtures\\ResultsJob::dispatch('lazy');")
     app.work()
-    assert ["[rows] succeeded" in n and "LazyCollection" in n for n in app.notes()] == [True] * 4
+    assert ['"rows" succeeded' in n and "LazyCollection" in n for n in app.notes()] == [True] * 4
     assert app.failed_jobs() == []
 
 
