@@ -201,6 +201,18 @@ test("the jobs of a misspelt queue are moved", async ({ ui, site }) => {
     await expect(ui.jobRows()).toHaveCount(3);
 });
 
+test("a queue that dead jobs have filled is shown as full", async ({ ui, site, page }) => {
+    site.push(...copies(2, { name: "pdf", payload: { fail: "broken" } }));
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 2 });
+    await ui.open("queues/default");
+
+    await ui.button("Set capacity").click();
+    await ui.dialog.getByLabel("Capacity").fill("2");
+    await ui.confirm("Save capacity");
+    await expect(page.getByText("Full", { exact: true })).toBeVisible();
+});
+
 test("a bad host is paused, and its failures are retried", async ({ ui, site }) => {
     site.push(
         ...copies(2, { name: "pdf", payload: { fail: "disk full", unless: site.repairFile } }),

@@ -65,7 +65,7 @@ function CapacityDialog({ queue: { queue, capacity } }: { queue: Queue }) {
             <NumberField
                 name="value"
                 label="Capacity"
-                hint="Pushes are refused while the backlog has this many jobs. Leave it empty for no limit."
+                hint="Pushes are refused while the queue has this many jobs, including dead ones. Leave it empty for no limit."
                 value={capacity}
                 min={0}
             />
