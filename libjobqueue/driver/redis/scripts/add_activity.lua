@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds entries to the activity log (includes/activity.lua). If an entry exists, the sums are added,
--- the greater peak is kept and the data is replaced. The keys of metrics expire a day after the
--- last write, and the others after eight days.
+-- Adds entries to the activity log, the statistics that workers keep for monitoring
+-- (includes/activity.lua). An entry is identified by its kind, queue, time and label. It holds four
+-- sums, a peak (a maximum, such as the longest run time) and opaque data. Its weight, usually 1, is
+-- its size for the purpose of limiting the log.
+--
+-- If an entry exists, the sums are added, the greater peak is kept and the data is replaced. The
+-- keys of metrics expire a day after the last write, and those of other kinds after eight days.
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV     for each entry: kind, queue name, time, label, weight, four sums, peak, data
@@ -14,9 +18,10 @@
 
 local ID_ARGS = 5 -- the arguments before the sums
 local PEAK, DATA = JOBQ_ACTIVITY_SUMS + 1, JOBQ_ACTIVITY_SUMS + 2 -- positions in a value
-local ENTRY_ARGS = ID_ARGS + DATA
+local ENTRY_ARGS = ID_ARGS + DATA -- the data comes last, so DATA is also the length of a value
 
--- Takes two lists of the sums, peak and data, and returns the string to store.
+-- Merges two lists of the form {sums..., peak, data}, and returns the string to store. `stored` is
+-- empty for a new entry.
 local function merge_values(stored, given)
     local merged = {}
     for i = 1, JOBQ_ACTIVITY_SUMS do
@@ -37,9 +42,11 @@ for arg = 1, #ARGV, ENTRY_ARGS do
     local is_metric = tonumber(kind) == JOBQ_ACTIVITY_METRICS
     local retention_ms = is_metric and JOBQ__ACTIVITY_RETENTION_MS or JOBQ__SUMMARY_RETENTION_MS
 
-    call('HSET', activity_values(kind), id, merge_values(read_activity_value(kind, id), value))
-    retention_of_key[activity_values(kind)] = retention_ms
-    for _, index in ipairs({activity_index(kind, ''), activity_index(kind, name)}) do
+    call('HSET', activity_values_key(kind), id,
+        merge_values(read_activity_value(kind, id), value))
+    retention_of_key[activity_values_key(kind)] = retention_ms
+    -- Index the entry for all queues ('') and for its own.
+    for _, index in ipairs({activity_index_key(kind, ''), activity_index_key(kind, name)}) do
         call('ZADD', index, at, id)
         retention_of_key[index] = retention_ms
     end

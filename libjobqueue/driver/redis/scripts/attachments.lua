@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Changes and then reads a job's attachments: the keys and values that are stored with it, such as
--- step results and signals. Writing the key that a delayed job awaits ends the delay.
+-- Changes and then reads a job's attachments: keys and values that are stored with it, such as the
+-- saved results of a multi-step handler and the signals sent to it. A job can await one key, for
+-- example that of an approval signal. Writing that key ends the job's delay.
 --
--- The worker that runs the job passes its delivery in ARGV[5..8], and is rejected if it has lost
--- the job. Other callers, such as the sender of a signal, need no lease.
+-- The worker that runs the job identifies its reservation in ARGV[5..8], and is rejected if it has
+-- lost the job. Other callers, such as the sender of a signal, need no lease.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]     job id
@@ -40,7 +41,7 @@ local requires_lease, has_writes = consumer ~= '', #ARGV >= FIRST_WRITE
 local hash = attachments_key(queue, id)
 
 -- Step 1: check, because Redis cannot roll back.
-local record -- set if the write concerns a job that is not in a stream (includes/records.lua)
+local record -- the job, if this call writes and the job is delayed, blocked, done or dead
 if requires_lease then
     local job = read_reserved(queue .. ':p' .. priority, entry_id, consumer, delivery_count)
     if not job or id_and_key(job, priority, entry_id) ~= id then
@@ -56,17 +57,19 @@ else
     end
 end
 
-local awaited, ends_wait = awaited_key(queue, id), false
+-- `awaited` is the key that the job awaits, if any. Step 3 updates and stores it.
+local awaited, writes_awaited_key = awaited_key(queue, id), false
 for i = FIRST_WRITE, #ARGV, 2 do
     if only_new and call('HEXISTS', hash, ARGV[i]) == 1 then
         return {RDS_ATTACHMENTS_KEY_EXISTS, now}
     end
-    ends_wait = ends_wait or ARGV[i] == awaited
+    writes_awaited_key = writes_awaited_key or ARGV[i] == awaited
 end
 
 -- Step 2: write.
 local has_changes = has_writes or next_awaited ~= ''
-if requires_lease or ends_wait then -- these let a job go on, so they help to drain a full server
+if requires_lease or writes_awaited_key then
+    -- These writes let a job continue, which helps to drain a full server.
     allow_writes_at_maxmemory(queue)
 elseif has_changes then
     fail_at_maxmemory(queue)
@@ -76,23 +79,24 @@ for i = FIRST_WRITE, #ARGV, 2 do
     if value == '' then
         call('HDEL', hash, key)
     else
-        call('HSET', hash, key, value:sub(2))
+        call('HSET', hash, key, value:sub(2)) -- without the '='
     end
 end
 
--- Step 3: start or end the wait. A job does not wait for a key that already exists.
+-- Step 3: update the awaited key. The job's worker replaces it with ARGV[4], unless that key
+-- already has a value and there is nothing to wait for. Other callers can only end a wait.
 local awaited_value = next_awaited ~= '' and call('HGET', hash, next_awaited)
 if requires_lease then
     awaited = not awaited_value and next_awaited
-elseif ends_wait then
+elseif writes_awaited_key then
     awaited = nil
 end
 if has_changes then
     call('HSET', hash, AWAITED_FIELD, awaited or '')
-    call('HSET', queue .. ':attached', id, '')
+    call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
 end
 
-if ends_wait and record and record.state == JOBQ_DELAYED then
+if writes_awaited_key and record and record.state == JOBQ_DELAYED then
     end_delay(queue, id, record)
 end
 return {RDS_ATTACHMENTS_OK, now, awaited_value, wants_all and call('HGETALL', hash) or {}}

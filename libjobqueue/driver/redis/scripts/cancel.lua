@@ -1,11 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs. A waiting job becomes dead. For a reserved job the request is recorded.
+-- Cancels jobs. A waiting (ready, delayed or blocked) job becomes dead at once. A reserved job may
+-- be running, so the script only stores a cancel request, on which the job's worker acts.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    the request for reserved jobs: 0 none, 1 soft, 2 hard (the handler is interrupted)
---   ARGV[2]    reason code
---   ARGV[3]    history entry, or ''
+--   ARGV[1]    the request for reserved jobs: 0 none, 1 soft (the handler is asked to stop),
+--              2 hard (the handler is interrupted)
+--   ARGV[2]    the reason of death to store (JOBQ_REASON_*)
+--   ARGV[3]    an entry to append to the history of each job that becomes dead, or ''
 --   ARGV[4]    1 to delete waiting jobs instead of making them dead
 --   ARGV[5]    1 to treat waiting jobs as not found
 --   ARGV[6]    1 to remove the requests of reserved jobs instead
@@ -16,7 +18,16 @@
 --                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
 --                - that item, for the job that runs the failure callback
 --
--- Returns one result per job: 0, JOBQ_EEXISTS if it is reserved, or JOBQ_ENOTFOUND.
+-- Returns one result per job: 0 if it is now dead or deleted, JOBQ_EEXISTS if it is reserved (this
+-- is no failure; any request was stored), or JOBQ_ENOTFOUND if it is missing, finished or skipped.
+--
+-- Terms:
+--   record       a delayed, blocked, done or dead job, stored in the hash :jobs
+--   entry        a ready or reserved job, stored in the stream of its priority
+--   location     where a job is: "priority:entry id" for an entry, or IN_RECORDS
+--   attachments  values stored with a job, such as saved step results and signals
+--   admission    flags that say how a job counts against concurrency and rate limits, or 0
+--   journal      the queue's log of job events, from which workers update limits and flows
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -38,13 +49,17 @@ local only_reserved, withdraws = ARGV[5] == '1', ARGV[6] == '1'
 local skip_with_attachments = ARGV[7] == '1' and key_exists(queue .. ':attached')
 local must_notify = has_waiters(queue)
 
--- A target has a job's `id`, `location`, `retention_ms` and optional `failure_hook_arg`.
+-- The functions below return the result for one `target`, a job to cancel. It has the fields `id`,
+-- `location`, `retention_ms` and optionally `failure_hook_arg`, the index of its push item in ARGV.
+
 local function delete(target, job)
     job.id = target.id
     delete_jobs(queue, {job})
     return 0
 end
 
+-- Stores a job as dead, after the caller has deleted its record or entry. `meta` is its decoded
+-- metadata, and `job` is the encoded job.
 local function mark_dead(target, priority, meta, job, admission)
     local id = target.id
     journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_DEAD, reason)
@@ -65,7 +80,7 @@ local function mark_dead(target, priority, meta, job, admission)
     return 0
 end
 
--- A delayed, blocked, done or dead job is a record in the hash :jobs.
+-- Cancels a delayed or blocked job.
 local function cancel_record(target)
     local record = read_record(queue, target.id)
     if only_reserved or not record or record.is_corrupt or not is_waiting(record) then
@@ -78,7 +93,7 @@ local function cancel_record(target)
     return mark_dead(target, record.priority, decode_meta(record.meta), record.job, admission)
 end
 
--- A ready or reserved job is a stream entry.
+-- Cancels a ready job, or updates the cancel request of a reserved one.
 local function cancel_entry(target)
     local location = target.location
     local priority, entry_id = split_location(location)
@@ -89,8 +104,9 @@ local function cancel_entry(target)
     end
 
     local consumer, delivery_count = read_pending(stream, entry_id)
-    if worker_of(consumer) then
+    if worker_of(consumer) then -- the job is reserved
         if request > 0 or withdraws then
+            -- A soft request never replaces a hard one.
             local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
             allow_writes_at_maxmemory(queue)
             call('HSET', queue .. ':delivery', location, withdraws and 0 or strongest)
@@ -118,8 +134,9 @@ local function cancel_entry(target)
 end
 
 local function cancel(target)
+    -- AWAITED_FIELD is present whenever a job has attachments, even if it awaits none of them.
     local is_skipped = skip_with_attachments and
-        call('HGET', attachments_key(queue, target.id), AWAITED_FIELD) -- every such hash has it
+        call('HGET', attachments_key(queue, target.id), AWAITED_FIELD)
     if is_skipped or not target.location then
         return JOBQ_ENOTFOUND
     elseif target.location == IN_RECORDS then

@@ -8,11 +8,25 @@
 --   ARGV[2]     1 for a dry run
 --   ARGV[3..]   for each job:
 --                 - its id
---                 - its fence (delivery number) as the caller read it; a job with attachments that
+--                 - its fence as the caller read it; a job with attachments that
 --                   has run since then is not moved
---                 - an upper bound for its available time, if it waits or has waited for a limit
+--                 - the latest due time that it may have afterwards; this applies only to a job
+--                   that waits, or has waited, for a limit of the source
 --
--- Returns one result per job: 0 or an error code (jobq_queue_change in driver/interface.h).
+-- Returns one result per job:
+--   0               it was moved
+--   JOBQ_ENOTFOUND  the source has no such job in that state, or see the fence above
+--   JOBQ_EPENDING   it is a successor or has one, and the two must stay in one queue
+--   JOBQ_EEXISTS    its unique key is taken in the target
+--
+-- Terms:
+--   record       a delayed, blocked, done or dead job, stored in the hash :jobs
+--   attachments  values stored with a job, such as saved step results and signals
+--   fence        a job's total number of deliveries, which is never reset
+--   successor    a job that waits for another job to release its unique key
+--   group        a name, such as a customer, that jobs share for concurrency and rate limits
+--   admission    flags that say how a job counts against concurrency and rate limits, or 0
+--   journal      the queue's log of job events, from which workers update limits and flows
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -29,11 +43,12 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local source, target, is_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
-local DEFAULT_GROUP = '\1' -- in which jobs without a group wait for a limit
+local source, target, moves_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
+local DEFAULT_GROUP = '\1' -- a queue with limits gives this group to jobs that have none
 
--- Returns a ready job in the form of a record (includes/records.lua), or nil if it is reserved. The
--- record includes the counters, progress and cancel request of earlier deliveries.
+-- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
+-- ("priority:entry id") and `progress`. Returns nil if the job is reserved or gone. The record
+-- includes the counters and cancel request of earlier deliveries.
 local function read_ready(id, location)
     local priority, entry_id = split_location(location)
     local job, encoded_meta = read_entry(source .. ':p' .. priority, entry_id)
@@ -58,9 +73,10 @@ local function read_ready(id, location)
     }
 end
 
+-- Returns the record of a job in the source, or a false value unless it is in the requested state.
 local function read_job(id)
     local location = locate(source, id)
-    if is_dead then
+    if moves_dead then
         return read_dead_record(source, id)
     elseif location ~= IN_RECORDS then
         return location and read_ready(id, location)
@@ -70,8 +86,8 @@ local function read_job(id)
 end
 
 -- Returns an error code if the job's unique key prevents the move. Otherwise returns 0, and the key
--- if the job owns it. A successor is a job that waits for the key, and must stay with its owner.
-local function check_key(id, job)
+-- if the job owns it.
+local function check_unique_key(id, job)
     local key = unique_key_of(job)
     local is_owner = key and call('HGET', source .. ':unique', key) == id
     local successor = key and call('HGET', source .. ':successor', key)
@@ -83,7 +99,7 @@ local function check_key(id, job)
     return 0, is_owner and key
 end
 
--- Returns whether the source had the field.
+-- Moves a field between the queues' hashes with the suffix `hash`. Returns its value, or false.
 local function move_field(hash, field)
     local value = call('HGET', source .. hash, field)
     if value then
@@ -93,6 +109,8 @@ local function move_field(hash, field)
     return value
 end
 
+-- Moves what is stored apart from the job itself: its error, history, result, attachments and
+-- unique key, and its route (the mapping from its id to its queue).
 local function move_data(id, record, owned_key)
     for _, field in ipairs({detail_fields(id)}) do
         move_field(':detail', field)
@@ -120,6 +138,8 @@ local function with_pushed_group(job, id)
     return with_job_flag(with_group(job, id, ''), RDS_GROUP, false)
 end
 
+-- Moves a dead job, keeping its time of death (record.time) and its retention. A job that is not in
+-- :expiry gets a retention of 0, which means unlimited.
 local function move_dead(id, record)
     local expires_at = tonumber(call('ZSCORE', source .. ':expiry', id)) or record.time
     store_dead(target, id, record.priority, record.meta, with_pushed_group(record.job, id),
@@ -127,6 +147,7 @@ local function move_dead(id, record)
     delete_finished_record(source, id)
 end
 
+-- Moves a ready, delayed or blocked job. It stops counting against the source's limits.
 local function move_waiting(id, record, latest_at)
     local admission, due_at = admission_of(record.meta), available_time_of(record.meta)
     if record.state == JOBQ_BLOCKED or has_flag(admission, JOBQ_ADMISSION_ADMITTED) then
@@ -150,11 +171,12 @@ local function move_waiting(id, record, latest_at)
     else
         delete_waiting_record(source, id, record)
     end
-    if has_waiters(source) then -- they must look for the job again
+    if has_waiters(source) then -- clients that wait for the job's result must look for it again
         notify_finished(source, record.location or IN_RECORDS, id)
     end
 end
 
+-- Moves one job, and returns its result.
 local function move(id, fence, latest_at)
     local record = read_job(id)
     if not record or
@@ -162,12 +184,12 @@ local function move(id, fence, latest_at)
         return JOBQ_ENOTFOUND
     end
 
-    local result, owned_key = check_key(id, record.job)
+    local result, owned_key = check_unique_key(id, record.job)
     if result == 0 and not dry_run then
         allow_writes_at_maxmemory(source) -- the move may be what lets workers drain the server
         ensure_stream(target, record.priority) -- also registers the queue
         move_data(id, record, owned_key)
-        if is_dead then
+        if moves_dead then
             move_dead(id, record)
         else
             move_waiting(id, record, latest_at)

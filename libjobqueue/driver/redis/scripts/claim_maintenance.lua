@@ -3,7 +3,7 @@
 -- Claims the maintenance work that is due. It is listed in four schedules, which are store-wide
 -- sorted sets scored by time:
 --
---   :queues         all queues; missing leases are restored, and an unused queue is deleted
+--   :queues         all queues; the caller restores lost worker leases and deletes unused queues
 --   :due            queues with delayed jobs, expiring jobs or leases that may have expired
 --   :active_queues  queues with workers; a queue is removed when it has no workers left
 --   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone

@@ -1,12 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes ready, blocked and delayed jobs, at most 16 MiB per call. A ready job is a stream entry
--- that was never read, or that is pending for the pseudo-consumer REQUEUED (returned by a worker)
--- or RESCUED (recovered from an expired lease).
+-- Deletes a queue's waiting jobs: ready, delayed, and blocked by a limit. A call stops after about
+-- 16 MiB of jobs, so that it does not hold up the server.
+--
+-- A ready job is a stream entry that was never read, or that is pending for the pseudo-consumer
+-- REQUEUED (returned by a worker) or RESCUED (recovered from an expired lease). Delayed and blocked
+-- jobs are records in the hash :jobs, indexed by the sorted sets :delayed and :blocked.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
---   ARGV[2]  1 to delete nothing if a job of the queue has attachments
+--   ARGV[2]  1 to delete nothing if any job has attachments (saved step results or signals)
 --
 -- Returns the number of jobs deleted, and 1 if more may remain.
 
@@ -48,6 +51,9 @@ local function delete_pages(read_page, delete_item)
     end
 end
 
+-- Cleans up after a job's stream entry or record was deleted, and counts the job. `admission` has
+-- the flags with which the job counted against limits. The journal, the queue's log of job events,
+-- tells the code that applies those limits that the job no longer counts.
 local function finish_deletion(location, id, job, admission)
     journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
@@ -91,7 +97,8 @@ local function read_blocked(count)
     return call('ZRANGE', queue .. ':blocked', 0, count - 1)
 end
 
--- There is no record if an earlier deletion has just made this job ready.
+-- Deletes a delayed or blocked job. Its record may be gone since the page was read: deleting the
+-- owner of a unique key moves the job that waits for that key to a stream.
 local function delete_record(id)
     local record = read_record(queue, id)
     if record and is_waiting(record) then

@@ -19,7 +19,7 @@ local operation, name, pause_ms = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3])
 local now = current_time()
 local pauses_key, control_key = PREFIX .. ':pauses', PREFIX .. ':control'
 
--- Readers take a damaged counter for 0, so it continues from there.
+-- Increments a counter. Readers treat a negative or non-numeric value as 0, so that becomes 1.
 local function increment(key)
     local value = protected_call('INCR', key)
     if is_error(value) or value < 1 then
@@ -38,9 +38,10 @@ if operation ~= JOBQ_CONTROL_READ then
         increment(PREFIX .. ':generation')
     end
     increment(control_key)
-    redis.pcall('PUBLISH', control_key, 'poll')
+    redis.pcall('PUBLISH', control_key, 'poll') -- wakes idle workers
 end
 
+-- Report the pauses that are in force. A call that may write also deletes the expired ones.
 local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':generation') or 0}
 local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do

@@ -2,15 +2,18 @@
 --
 -- Counts the jobs of a queue. Jobs that are due, or whose lease has expired, count as ready.
 --
+-- Ready and reserved jobs share one stream per priority. The reserved ones are the pending entries
+-- of workers with a valid lease. Every other state has a sorted set.
+--
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
 -- Returns:
 --   - the current time
---   - five counts: ready, delayed, blocked, reserved and dead jobs
+--   - five counts: ready, delayed, blocked (waiting for a limit), reserved and dead jobs
 --   - when the oldest ready job became ready (0: none)
 --   - the capacity (0: unlimited)
 --   - how many of the dead jobs were cancelled
---   - how many of the waiting jobs are retrying (includes/retrying.lua)
+--   - how many of the waiting jobs are retrying: waiting for another try after a failure
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -23,9 +26,11 @@ local queue, now = KEYS[1], current_time()
 local due = call('ZCOUNT', queue .. ':delayed', '-inf', now)
 local oldest = due > 0 and lowest_score(queue .. ':delayed') or NEVER
 local in_streams, reserved = 0, 0
+
+-- The score in :retrying is the time until which a job counts as retrying.
 local retrying = call('ZCOUNT', queue .. ':retrying', now + 1, '+inf')
 
--- A job stays in :retrying while it is reserved, but must not be counted then.
+-- Subtracts a worker's reserved jobs from `retrying`. They stay in :retrying, but are not waiting.
 local function subtract_reserved_retries(priority, consumer, count)
     local stream = queue .. ':p' .. priority
     if retrying <= 0 then
@@ -40,6 +45,7 @@ local function subtract_reserved_retries(priority, consumer, count)
     end
 end
 
+-- Lowers `oldest` to the time at which a stream entry became ready, if that is earlier.
 local function update_oldest(stream, entry_id)
     local _, encoded_meta = read_entry(stream, entry_id)
     oldest = math.min(oldest, decode_meta(encoded_meta or '', entry_id).available_at)
@@ -48,7 +54,7 @@ end
 for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority
     local summary = try_call('XPENDING', stream, GROUP)
-    if not summary.err then
+    if not summary.err then -- the stream and its consumer group exist
         local pending_total, _, _, consumers = unpack(summary)
         local length = call('XLEN', stream)
         for _, row in ipairs(consumers or {}) do
@@ -62,10 +68,10 @@ for _, priority in ipairs(priorities(queue)) do
                 update_oldest(stream, first_pending[1])
             end
         end
-        local first_new = length > pending_total and
+        local first_undelivered = length > pending_total and
             entries_after(stream, last_delivered_id(stream), 1)[1]
-        if first_new then
-            update_oldest(stream, first_new[1])
+        if first_undelivered then
+            update_oldest(stream, first_undelivered[1])
         end
         in_streams = in_streams + length
     end

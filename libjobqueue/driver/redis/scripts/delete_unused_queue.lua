@@ -13,6 +13,7 @@
 
 local queue, streams = KEYS[1], {}
 
+-- Whether the coordinator has stored flags or data (:values), is due to run, or is running now.
 local function is_used_by_coordinator()
     local flags, due_at, claimed_until = queue_status(queue, current_time())
     return flags > 0 or due_at > 0 or claimed_until > 0 or key_exists(queue .. ':values')

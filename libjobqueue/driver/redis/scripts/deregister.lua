@@ -5,8 +5,9 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  1 for a dry run
---   ARGV[3]  if present, jobs that were taken from the worker after its lease expired count as
---            reserved until renew.lua has told the worker so
+--   ARGV[3]  optional; if present, also keep the lease and return 1 if the worker has lost jobs
+--            through an expired lease and does not know yet. renew.lua will tell it, from the field
+--            'rescued' of the hash that this script would delete.
 --
 -- Returns 1 if the worker has reserved jobs, otherwise 0.
 

@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Removes a worker from its queues' lists of idle workers. It may be busy from now on, so the next
--- idle worker is woken if jobs are still ready, if the coordinator needs a round, or if this worker
--- was the one that waited for the next delayed job (the owner of :timer).
+-- Removes a worker from its queues' lists of idle workers (:idle). It may be busy from now on, so
+-- another idle worker is woken to take over in these cases:
+--   - Jobs are still ready.
+--   - A round is due: a run of the code that applies limits, fires schedules and advances flows.
+--   - This worker was the one chosen to wake up for the next delayed job (the owner of :timer).
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues

@@ -26,8 +26,11 @@ end
 
 local ok, value = run_user_script('fenced statement', source, queue, args)
 if not ok then
-    return value
+    return value -- an error reply
 end
+
+-- Reduce the result to one value: the text of a status reply, or the first element of a list. Redis
+-- would truncate a fraction to an integer, so that is returned as text.
 if type(value) == 'table' then
     value = value.ok or value[1]
 end

@@ -18,6 +18,9 @@
 --- @include "includes/streams"
 
 local queue, id = KEYS[1], ARGV[2]
+
+-- The context that record_info() and entry_info() need. Their second argument, a paging cursor, is
+-- empty here.
 local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[3]), now = current_time()}
 
 local location = locate(queue, id)

@@ -6,7 +6,7 @@
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     1 to include workers whose lease has expired
---   ARGV[3]     when Redis started (no job is rescued for one lease period after that)
+--   ARGV[3]     when Redis started (workers then get one lease period to reconnect)
 --
 -- Returns a flat list:
 --   - the current time
@@ -23,6 +23,7 @@ local MAX_WORKERS = 100
 local queue_count, may_rescue = tonumber(ARGV[1]), ARGV[2] == '1'
 local server_started_at, now = tonumber(ARGV[3]), current_time()
 
+-- Returns the workers whose lease has expired, and who have had time to reconnect after a restart.
 local function expired_workers(queue)
     local key, expired = queue .. ':workers', {}
     for _, worker in ipairs(call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, MAX_WORKERS)) do
@@ -33,6 +34,7 @@ local function expired_workers(queue)
     return expired
 end
 
+-- next_due_time() covers a range of KEYS, and ignores leases if its last argument is false.
 local reply = {now, next_due_time(1, queue_count, may_rescue and server_started_at)}
 for i = 1, queue_count do
     local queue = KEYS[i]

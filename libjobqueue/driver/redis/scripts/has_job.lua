@@ -13,4 +13,4 @@
 local queue, id = KEYS[1], ARGV[1]
 
 allow_writes_at_maxmemory(queue)
-return is_id_in_use(queue, id) and 1 or 0
+return exists_after_expiring(queue, id) and 1 or 0

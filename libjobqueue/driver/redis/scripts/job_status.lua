@@ -5,11 +5,12 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  job id
---   ARGV[2]  for how many milliseconds to report finished jobs
+--   ARGV[2]  lifetime of that flag in milliseconds
 --
 -- Returns:
 --   - 1 if the job has finished or does not exist, otherwise 0
---   - the job's location (see includes/locate.lua), or ''
+--   - where the job is: "priority:entry id" if it is ready or reserved, IN_RECORDS if it is in the
+--     hash :jobs (all other states), or '' if it does not exist
 --   - the id of the last entry in :finished, after which the client starts to read
 
 --- @include "includes/base"

@@ -1,36 +1,46 @@
 -- SPDX-License-Identifier: MIT
 --
--- Atomically applies to one queue the decisions of the coordinator (the code in each worker that
--- applies limits, fires schedules and advances flows). It writes the coordinator's keys, deletes
--- the processed entries of the journal (includes/journal.lua), pushes jobs, and admits blocked
--- jobs, which makes them ready. It also releases the claim, the lock that kv_read.lua took.
+-- Atomically applies to one queue the decisions of the coordinator: the code in each worker that
+-- applies limits, fires schedules and advances flows. The coordinator works in rounds. A round
+-- locks the queue and reads its state with kv_read.lua, decides in C, and ends with this script,
+-- which writes the new state, deletes the processed input, pushes and admits jobs, and releases the
+-- lock.
 --
 -- Redis cannot roll back, so everything that can reject the commit is checked before the first
 -- write.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    claim token (0: none)
+--   ARGV[1]    claim token (0: a commit without the lock, which does not store ARGV[2..3])
 --   ARGV[2]    when the coordinator must run again (0: never)
---   ARGV[3]    the queue's flags
+--   ARGV[3]    the queue's new flags (JOBQ_QUEUE_*)
 --   ARGV[4]    1 if the pushes must fit into the queue's capacity
---   ARGV[5]    1 if the client has registered the queue (routes.c); ignored on a single server
+--   ARGV[5]    1 if the client has registered the queue in the store-wide list, which this script
+--              cannot do on a Cluster; ignored on a single server
 --   ARGV[6]    1 if the commit helps to drain the queues, and is allowed at maxmemory
 --   ARGV[7..]  seven lists, each preceded by its number of arguments:
 --                - keys to write: key, value
 --                - keys to delete
 --                - journal entries to delete: stream entry id
---                - arrivals to delete: group, count
---                - messages
+--                - processed arrivals: group, count
+--                - messages to append to the journal for a later round
 --                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
---                - admissions: group, number of jobs, admission flags, mark (8 bytes)
---              The remaining arguments are moves (includes/moves.lua).
+--                - jobs to admit: group, number of jobs, their JOBQ_ADMISSION_* flags, and a mark
+--                  (8 opaque bytes; see admit())
+--              The remaining arguments move waiting jobs between groups (includes/moves.lua).
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
 --   - the current time
 --   - RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST or RDS_COMMIT_DOES_NOT_FIT; the remaining values follow
 --     only after RDS_COMMIT_OK
---   - the queue's flags, its due time and the end of its claim (includes/queue_status.lua)
---   - the results of the pushes, as push_checked.lua returns them
+--   - the queue's flags, when the next round is due (0: never), and when the claim ends (0: none)
+--   - a flat list of the rejected pushes: index (from 0), RDS_PUSH_*, owner of the unique key or ''
+--
+-- Terms:
+--   claim     the expiring lock of a round; its holder is identified by a token
+--   group     a name, such as a customer, that jobs share for concurrency and rate limits
+--   admit     to make a job ready that was blocked, waiting for the limits of its group
+--   journal   the log of job events and messages that is the input of a round
+--   arrivals  further input: for each group, the number of newly blocked jobs
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -50,7 +60,7 @@ local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 7
 local helps_to_drain = ARGV[6] == '1'
 local state_key, has_claim, now = queue .. ':coordinator', token ~= '0', current_time()
 
--- Returns the positions in ARGV at which the next list starts and ends.
+-- Consumes the next list in ARGV, and returns the positions at which it starts and ends.
 local function next_list()
     local list = {first = next_arg + 1, last = next_arg + tonumber(ARGV[next_arg])}
     next_arg = list.last + 1
@@ -73,7 +83,8 @@ end
 
 -- Step 1: check.
 
--- A push that its unique key rejects needs no room.
+-- Whether the queue's capacity allows all pushes. A push whose unique key is taken, also by an
+-- earlier push of this commit, will be rejected and needs no room.
 local function pushes_fit()
     local capacity = tonumber(call('GET', queue .. ':capacity')) or 0
     local room, is_taken = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
@@ -119,6 +130,8 @@ local function call_with_list(command, suffix, list)
     call_in_chunks(command, queue .. suffix, ARGV, list.first, list.last)
 end
 
+-- Writes and deletes the coordinator's keys. The hash :values holds them, and the sorted set :keys
+-- orders them by name (all scores are 0).
 local function write_keys()
     local members = {}
     for arg = writes.first, writes.last, 2 do
@@ -130,15 +143,16 @@ local function write_keys()
     call_with_list('ZREM', ':keys', deletions)
 end
 
--- More jobs of a group may have arrived since the read, so only the count that was read is removed.
--- A damaged count is removed completely. The round has reported it.
-local function delete_arrivals()
-    local max_count = 2 ^ 31
+-- Subtracts the processed arrivals from each group's count, and removes the groups that have none
+-- left. More jobs may have arrived since the round read the count. An impossibly large count is
+-- corrupt, which the round has already reported, and is removed too.
+local function subtract_arrivals()
+    local max_valid_count = 2 ^ 31
     local finished_groups = {}
     for arg = arrivals.first, arrivals.last, 2 do
         local group, count = ARGV[arg], tonumber(ARGV[arg + 1])
         local left = call('HINCRBY', queue .. ':arrival_counts', group, 0 - count)
-        if left <= 0 or left > max_count then
+        if left <= 0 or left > max_valid_count then
             finished_groups[#finished_groups + 1] = group
         end
     end
@@ -146,20 +160,23 @@ local function delete_arrivals()
     call_in_chunks('ZREM', queue .. ':arrivals', finished_groups)
 end
 
--- Returns the result and, for RDS_PUSH_CONFLICT, the id of the unique key's owner.
+-- Stores a job if possible. Returns RDS_PUSH_* and, for a conflict, the id of the unique key's
+-- owner.
 local function push_item(item)
     local owner = item.unique_key and call('HGET', queue .. ':unique', item.unique_key)
     if has_duplicate_id(item) then
         return RDS_PUSH_ID_EXISTS
     elseif owner then
         return RDS_PUSH_CONFLICT, owner
-    elseif not has_capacity(item) and not item.ignores_capacity then
+    elseif not ensure_stream_and_check_room(item) and not item.ignores_capacity then
         return RDS_PUSH_QUEUE_FULL
     end
     store_item(item)
     return RDS_PUSH_STORED
 end
 
+-- admit_job() collects the fields to delete from :jobs (where blocked jobs are stored) and to set
+-- in :ids (job id to stream entry). Both are written at the end of step 2.
 local admitted_ids, ids_and_locations = {}, {}
 
 local function admit_job(id, record, admission)
@@ -171,8 +188,8 @@ local function admit_job(id, record, admission)
 end
 
 -- Makes the first `count` blocked jobs of a group ready. If there are fewer, a shortfall entry in
--- the journal tells the coordinator that the group is empty. The loop repeats only if the index has
--- members whose records were deleted manually, which must not count.
+-- the journal gives the coordinator the missing number and its own `mark`, so that it can correct
+-- its counts. The loop also skips members of :blocked whose jobs were deleted manually.
 local function admit(group, count, admission, mark)
     local from, to = group_bounds(group)
     while count > 0 do
@@ -195,7 +212,8 @@ local function admit(group, count, admission, mark)
     end
 end
 
--- Zeros are not stored, so that a queue with only plain jobs has no hash :coordinator.
+-- Releases the lock, and stores the time of the next round and the flags. Zeros are not stored, so
+-- that the hash :coordinator disappears if the queue does not need the coordinator.
 local function release_claim()
     call('HDEL', state_key, 'claim', 'claimed_until', 'wake_at', 'flags')
     if wake_at ~= '0' or flags ~= '0' then
@@ -204,16 +222,16 @@ local function release_claim()
 end
 
 if is_new_queue then
-    store_priorities(queue, '')
+    register_with_priorities(queue, '') -- it has no stream yet
 end
 if has_claim then
-    skip_journal_wakeup(queue) -- step 3 covers it
+    skip_journal_wakeup(queue) -- step 3 decides whether to wake a worker
     release_claim()
 end
 
 write_keys()
 call_with_list('XDEL', ':journal', entries)
-delete_arrivals()
+subtract_arrivals()
 for arg = messages.first, messages.last do
     journal_message(queue, ARGV[arg])
 end
@@ -241,6 +259,8 @@ call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
 local new_flags, due_at, claimed_until = queue_status(queue, now)
 local old_time, new_time = tonumber(old_wake_at or 0), tonumber(wake_at)
 local is_earlier = new_time > 0 and (old_time == 0 or new_time < old_time)
+
+-- JOBQ_QUEUE_HAS_RUNNABLE means that the limits would allow more blocked jobs to run.
 local needs_round = has_flag(new_flags, JOBQ_QUEUE_HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
 if has_claim and (needs_round or is_earlier) then
     wake_worker(queue, 'ready')

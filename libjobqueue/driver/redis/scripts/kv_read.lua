@@ -1,27 +1,30 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the input of the coordinator (the code in each worker that applies limits, fires schedules
--- and advances flows): its key-value data, and the queue's journal of job events and arrivals
--- (includes/journal.lua). The script can first take the claim, an expiring lock that lets only one
--- process apply its decisions with kv_commit.lua.
+-- Reads the input of the coordinator, the code in each worker that applies limits, fires schedules
+-- and advances flows. The input has three parts:
+--   - its own key-value data; the hash :values holds it, and the sorted set :keys orders the keys
+--   - the journal, a stream of job events that it has not processed yet
+--   - the arrivals: for each group of jobs (such as a customer), how many have newly begun to wait
+--     for a limit
 --
--- The hash :values maps the keys to their values, and the sorted set :keys orders them.
+-- The script can first take the claim, an expiring lock that lets only one process apply its
+-- decisions with kv_commit.lua.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    claim token (0: take no claim)
+--   ARGV[1]    a token that identifies the holder of the claim (0: take no claim)
 --   ARGV[2]    length of the claim in milliseconds
 --   ARGV[3]    1 to replace a claim that has not expired
 --   ARGV[4]    maximum number of journal entries
---   ARGV[5]    maximum number of arrivals
+--   ARGV[5]    maximum number of groups with arrivals
 --   ARGV[6]    the group after which the arrivals start, or ''
---   ARGV[7]    the journal, and each range, ends with the item that reaches this many bytes
---   ARGV[8]    number of ranges
+--   ARGV[7]    byte limit for the journal and for each range; the last item may exceed it
+--   ARGV[8]    number of key ranges
 --   ARGV[9..]  for each range: first key, end (exclusive), maximum number of keys
---   then       the keys to read
+--   then       single keys to read
 --
 -- Returns a list with only the current time if another claim is in force. Otherwise returns:
 --   - the current time
---   - the wake-up time and the flags of the last commit that had a claim
+--   - when the coordinator wanted to run next (0: never), and the JOBQ_QUEUE_* flags that it stored
 --   - a list with the value of each key, or nil if it does not exist
 --   - a list with one list per range: 1 if more keys follow, then pairs of key and value
 --   - a list of pairs: stream entry id, journal entry
@@ -56,6 +59,7 @@ local function read_fields(suffix, fields, start)
     return values
 end
 
+-- Returns {1 if more keys follow or else 0, key, value, key, value, ...}.
 local function read_range(from, to, limit)
     local keys = -- one extra key shows whether more follow
         call('ZRANGE', queue .. ':keys', '[' .. from, '(' .. to, 'BYLEX', 'LIMIT', 0, limit + 1)
@@ -79,7 +83,8 @@ local function read_range(from, to, limit)
     return range
 end
 
-local function read_entries()
+-- Returns the oldest journal entries as {entry id, entry, entry id, entry, ...}.
+local function read_journal()
     local entries, count, bytes, from = {}, 0, 0, '-'
     while count < max_entries do
         local page_size = math.min(max_entries - count, PAGE_SIZE)
@@ -100,8 +105,9 @@ local function read_entries()
     return entries
 end
 
--- The first page is read by position, because BYLEX can miss members if a score is damaged.
-local function read_groups()
+-- Returns a page of the groups that have arrivals, in order of name. The first page is read by
+-- position, because BYLEX can miss members if a score was changed from 0.
+local function read_arrival_groups()
     if max_arrivals == 0 then
         return {}
     elseif arrivals_after == '' then
@@ -111,14 +117,16 @@ local function read_groups()
         max_arrivals)
 end
 
-local function read_arrivals()
-    local groups = read_groups()
+-- Returns {group, count, group, count, ...}. A group whose name is empty or too long is corrupt
+-- data. It is deleted here, because a commit could not name it.
+local function read_and_prune_arrivals()
+    local groups = read_arrival_groups()
     local counts = read_fields(':arrival_counts', groups, 1)
     local arrivals = {}
     for i, group in ipairs(groups) do
         if #group > 0 and #group <= JOBQ_LANE_MAX then
             append_all(arrivals, {group, counts[i] or 0})
-        else -- no job has such a group, and no commit could name it
+        else
             call('ZREM', queue .. ':arrivals', group)
         end
     end
@@ -130,4 +138,4 @@ for arg = FIRST_RANGE_ARG, first_key_arg - 1, 3 do
     ranges[#ranges + 1] = read_range(unpack(ARGV, arg, arg + 2))
 end
 local values = read_fields(':values', ARGV, first_key_arg)
-return {now, wake_at or 0, flags or 0, values, ranges, read_entries(), read_arrivals()}
+return {now, wake_at or 0, flags or 0, values, ranges, read_journal(), read_and_prune_arrivals()}

@@ -1,15 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of a queue's jobs in one state. A record is a delayed, blocked, done or dead job in
--- the hash :jobs; ready and reserved jobs are stream entries.
+-- Lists a page of a queue's jobs in one state. Each state has its own list_*() function, which
+-- appends to `infos` until the page is full.
+--
+-- Ready and reserved jobs are stream entries. A variable named `priority` is the number of a
+-- stream: 0 to 9, or 10 to 19 for jobs of those priorities that have waited for a limit. Delayed,
+-- blocked (waiting for a limit) and done jobs are records in the hash :jobs, indexed by a sorted
+-- set per state.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
---   ARGV[2]  a state other than JOBQ_DEAD (see list_dead.lua), or RDS_LIST_RETRYING
+--   ARGV[2]  a state other than JOBQ_DEAD (see list_dead.lua), or RDS_LIST_RETRYING for the jobs
+--            that wait for another try after a failure
 --   ARGV[3]  page size
 --   ARGV[4]  which parts of each job to return (RDS_FORM_* in ../constants.h)
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
---   ARGV[6]  for blocked jobs, their group ('': any)
+--   ARGV[6]  for blocked jobs, the group (such as a customer) whose limit they wait for ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
@@ -22,9 +28,15 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Ready jobs are ordered by rank (the position of their stream), and within a rank by section: jobs
--- that were delivered before, jobs that were never delivered, and delayed jobs that are due. Other
--- states use only rank 0 and section 0.
+-- Ready jobs are listed in the order in which workers take them, which the cursor follows:
+--
+--   rank      the stream's place in that order; 0 is the stream that is served first
+--   section   within a stream: jobs that were delivered before and returned, then jobs that were
+--             never delivered, then delayed jobs of that priority that are due
+--   position  the job's place in the section, such as its entry id
+--
+-- Other states use only the position, with rank and section 0. A parameter named `after` is the
+-- position after which to continue, or nil to start at the beginning.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
 local SCAN_SIZE, RESERVED, NOT_RESERVED = 500, true, false
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
@@ -87,6 +99,7 @@ local function list_returned(rank, priority, after)
     end
 end
 
+-- Lists the jobs of a stream that no worker has read yet.
 local function list_new(rank, priority, after)
     local stream = queue .. ':p' .. priority
     local last_delivered = last_delivered_id(stream)
@@ -108,7 +121,7 @@ end
 local function visit_members(key, min_time, max_time, after, visit)
     local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
     local first = min_time and call('ZCOUNT', key, '-inf', min_time) or 0
-    if after_time then -- the NUL byte makes the count include that member itself
+    if after_time then -- id .. '\0' sorts just after the id, so the cursor's own job is skipped too
         first = math.max(first, count_before(key, after_time, after_id .. '\0'))
     end
 
@@ -140,6 +153,8 @@ local function list_records(record_state, options)
     end)
 end
 
+-- Adds a retrying job to the page. A job stays in :retrying while it runs, and is left out then.
+-- The hash :ids has the "priority:entry id" of each job that is in a stream.
 local function add_unless_reserved(id, position)
     local cursor, location = make_cursor(0, 0, position), call('HGET', queue .. ':ids', id)
     if not location then
@@ -161,6 +176,7 @@ local function add_unless_reserved(id, position)
     end
 end
 
+-- Lists the delayed jobs that are due but not in a stream yet. They count towards streams 0 to 9.
 local function list_due(rank, priority, after)
     if priority < RDS_PRIORITIES then
         list_records(JOBQ_DELAYED, {
@@ -223,11 +239,13 @@ local function list_reserved()
     end
 end
 
--- A position is a member of :blocked, in hexadecimal digits so that cursors are printable.
+-- Lists the blocked jobs of one group, or of all. A position is a member of :blocked, in
+-- hexadecimal digits so that cursors are printable.
 local function list_blocked(group)
     local from, to = '-', '+'
     if group ~= '' then
-        -- This includes the group's lanes, whose names are the group, the separator and a suffix.
+        -- Limits may append JOBQ_LANE_SEPARATOR and a suffix to a job's group. The range includes
+        -- these names.
         from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
     local after = after_position and after_position:gsub('%x%x', function(digits)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists the keys that were renamed because they had the wrong type (includes/base.lua).
+-- Lists the keys that another program overwrote with a value of the wrong type, and that
+-- repair_key() in includes/base.lua therefore renamed to KEY:damaged.
 --
 --   KEYS[1]  "{prefix:queue}" or "{prefix}"
 --

@@ -4,7 +4,7 @@
 -- death in the sorted sets :dead and :cancelled, and this script merges those sets.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
---   ARGV[1]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
+--   ARGV[1]     reason of death (0: any; JOBQ_REASON_ANY_FAILURE: any except cancellation)
 --   ARGV[2]     minimum age in milliseconds
 --   ARGV[3]     page size
 --   ARGV[4]     which parts of each job to return (RDS_FORM_* in ../constants.h)
@@ -25,7 +25,9 @@ local reason, min_age = tonumber(ARGV[1]), tonumber(ARGV[2])
 local limit, form, now = tonumber(ARGV[3]), tonumber(ARGV[4]), current_time()
 local after_time, after_id = ARGV[5]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
-local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
+
+-- The latest time of death to list. Without a cursor it is now, plus a margin of one second.
+local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed)
 
 -- A source reads one sorted set, newest first. Besides the fields for record_info(), it has:
 --
@@ -49,7 +51,8 @@ local function is_newer(a, b)
     return a.died_at > b.died_at or (a.died_at == b.died_at and sorts_after(a.id, b.id))
 end
 
--- Most queues have no dead jobs, and this takes one command for all of them.
+-- The sorted sets to merge: one per queue in the order of KEYS, and for reason 0 a second such
+-- series with the :cancelled sets. Usually none exists, which a single EXISTS shows.
 local dead_keys = {}
 for i, queue in ipairs(KEYS) do
     dead_keys[i] = queue .. (reason == JOBQ_REASON_CANCELLED and ':cancelled' or ':dead')
@@ -78,6 +81,7 @@ for position, key in ipairs(dead_keys) do
     end
 end
 
+-- Merge: repeatedly take the newest of the sources' current jobs.
 local is_any_reason = reason == 0 or reason == JOBQ_REASON_ANY_FAILURE
 local infos, cursor = {}, nil
 for _ = 1, MAX_SCANNED do

@@ -12,9 +12,9 @@
 --   - job id
 --   - job flags (includes/job.lua)
 --   - 1 if the job has metadata (includes/metadata.lua), otherwise 0
---   - 1 if it was rescued from an expired lease, otherwise 0
+--   - 1 if it was taken from an earlier worker whose lease expired, otherwise 0
 --   - fence (a delivery number that is never reset)
---   - cancel request (0 none, 1 soft, 2 hard)
+--   - cancel request (0 none, 1 ask the handler to stop, 2 interrupt it)
 
 --- @include "includes/base"
 --- @include "includes/detail"
@@ -33,6 +33,7 @@ for _, priority in ipairs(priorities(queue)) do
         if job then
             local location = priority .. ':' .. entry_id
             encoded_meta = redelivery_meta(queue, priority, entry_id, job, encoded_meta)
+            -- field_ends() is nil for a malformed job, which has no flags.
             append_all(reply, {
                 priority, entry_id, count, id_and_key(job, priority, entry_id),
                 field_ends(job) and flags_of(job) or 0, encoded_meta == '' and 0 or 1,

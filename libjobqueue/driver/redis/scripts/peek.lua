@@ -1,17 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads waiting jobs without changing them, so that the coordinator (the code in each worker that
--- applies limits, fires schedules and advances flows) can decide which may run next. It reads
--- either the first jobs of lanes (lists of blocked jobs that wait for the same limits), or the
--- admitted jobs: those that the coordinator has made ready, and that no worker holds.
+-- Reads waiting jobs without changing them, so that the code that applies concurrency and rate
+-- limits can decide which may run next. It reads two kinds of job:
+--   - Blocked jobs still wait for a limit. Those that wait for the same limits form an ordered
+--     list, called a lane. A job stores the name of its lane as its group.
+--   - Admitted jobs have passed their limits and are ready, but no worker has reserved them yet.
+--     They are in the streams numbered priority + RDS_PRIORITIES.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    the priority below which ready jobs are read
+--   ARGV[1]    admitted jobs are read only if their priority is below this
 --   ARGV[2]    1 if blocked jobs are returned with their bodies, otherwise 0
---   ARGV[3..]  for each range: its lane ('': ready jobs), and the maximum number of jobs
+--   ARGV[3..]  for each range: its lane ('': admitted jobs), and the maximum number of jobs
 --
 -- Returns a list for each range. It has four values for each job: the encoded job, its metadata,
--- its priority, and 1 if it goes ahead of the rest of its lane.
+-- its priority (for an admitted job, its stream number), and 1 if it was put at the front of its
+-- lane.
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -22,6 +25,8 @@
 
 local queue, below_priority, with_bodies = KEYS[1], tonumber(ARGV[1]), ARGV[2] == '1'
 
+-- Returns the values of a lane's first `count` jobs. For a blocked job, record.time is not a time
+-- but a marker: GOES_FIRST or 0.
 local function peek_blocked(lane, count)
     local values, from, to = {}, group_bounds(lane)
     visit_blocked(queue, from, to, count, function(record)
@@ -33,8 +38,9 @@ local function peek_blocked(lane, count)
     return values
 end
 
+-- Returns the values of up to `count` admitted jobs. add() counts `count` down.
 local function peek_admitted(count)
-    local values, streams = {}, priorities(queue)
+    local values, stream_numbers = {}, priorities(queue)
 
     local function add(priority, job, encoded_meta)
         if job and group_of(job) then
@@ -43,6 +49,7 @@ local function peek_admitted(count)
         end
     end
 
+    -- Adds the jobs that workers have given back, and then those that were never delivered.
     local function add_stream(priority)
         local stream = queue .. ':p' .. priority
         for _, pending in ipairs(pending_of(stream, REQUEUED, count)) do
@@ -58,10 +65,10 @@ local function peek_admitted(count)
         end
     end
 
-    for i = #streams, 1, -1 do -- lowest priority first
-        local priority = streams[i] - RDS_PRIORITIES -- negative unless the jobs are admitted
+    for i = #stream_numbers, 1, -1 do -- lowest priority first
+        local priority = stream_numbers[i] - RDS_PRIORITIES -- negative unless the jobs are admitted
         if count > 0 and priority >= 0 and priority < below_priority then
-            add_stream(streams[i])
+            add_stream(stream_numbers[i])
         end
     end
     return values

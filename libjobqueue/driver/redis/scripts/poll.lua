@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks whether queues have work for an idle worker (wait.c): ready jobs, or a round of the
--- coordinator (includes/queue_status.lua). It also lists the worker as idle in each queue, so that
--- a later push can wake it.
+-- Checks whether queues have work for an idle worker (wait.c). Work is a job that is ready, due or
+-- past its retention, or a round: a run of the code that applies limits, fires schedules and
+-- advances flows. The script also lists the worker as idle in each queue, so that a later push can
+-- wake it.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
@@ -19,7 +20,9 @@
 local IDLE_TTL_MS = 2 * HOUR_MS -- longer than any worker's interval (the option `sleep`)
 local queue_count, channel, poll_ms, now = tonumber(ARGV[1]), ARGV[2], ARGV[3], current_time()
 
--- Only one idle worker per queue sets a timer for the next delayed job or round.
+-- Tries to make the caller the owner of :timer, and returns whether it now is. Only the owner wakes
+-- up for the queue's next delayed job or round, so that idle workers do not all wake at once. The
+-- key expires unless the owner keeps polling.
 local function acquire_timer(queue)
     local owner = call('GET', queue .. ':timer')
     if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue's oldest entries of the activity log. Workers record what they have done in this
--- log, and an entry's weight is how much it counts towards a limit (includes/activity.lua).
+-- Deletes and returns a queue's oldest entries of the activity log, the statistics and job history
+-- that workers keep for monitoring (includes/activity.lua). Each entry has a weight, which stands
+-- for its size. Entries are deleted until their weights add up to ARGV[4].
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
@@ -10,13 +11,15 @@
 --   ARGV[4]  total weight of the entries to delete
 --   ARGV[5]  maximum number of entries
 --
--- Returns the entries as read_activity.lua does, but with empty data.
+-- Returns one list per entry: queue name, label, time, weight, four sums, peak, and '' for the
+-- data.
 
 --- @include "includes/activity"
 --- @include "includes/base"
 
 local kind, name, _, weight, max_entries = unpack(ARGV)
-local ids = first_activity(call('ZRANGE', activity_index(kind, name), 0, max_entries - 1), weight)
+local ids =
+    take_up_to_weight(call('ZRANGE', activity_index_key(kind, name), 0, max_entries - 1), weight)
 local entries = read_activity_entries(kind, ids)
 
 delete_activity(kind, ids)

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes due jobs ready in order of due time (or blocked, if they have a group), and deletes jobs
--- whose retention has ended.
+-- Makes the delayed jobs that are due ready, in order of due time. A job that is subject to the
+-- limits of a group becomes blocked instead, until those allow it to run. The script also deletes
+-- done and dead jobs whose retention has ended.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs

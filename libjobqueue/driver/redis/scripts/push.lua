@@ -1,16 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores jobs of one priority. This is the fast path for jobs without a unique key, delay or
--- condition. push_checked.lua handles all other pushes. Jobs that have a group become blocked: they
--- wait until the coordinator admits them.
+-- condition. push_checked.lua handles all other pushes.
+--
+-- A job normally becomes ready: it is appended to the stream of its priority, and the hash :ids
+-- maps its id to that entry. A job that has a group (such as a customer) becomes blocked instead,
+-- until the group's concurrency and rate limits allow it to run.
+--
+-- Redis creates each function and table again for every call, which takes a large part of the time
+-- for one job. The script therefore handles three cases, cheapest first, and defines helpers only
+-- when it needs them.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    priority
---   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (never on a Cluster)
+--   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (the application chose the
+--              ids, so they may be duplicates; never set on a Cluster)
 --   ARGV[3..]  the job ids, and then the encoded jobs in the same order
 --
 -- Returns the number of jobs stored (the others exceed the capacity). Returns nil and stores
--- nothing if the stream does not exist yet, or if a custom id may be in use.
+-- nothing if the stream does not exist yet, or if a custom id may be in use. The caller then uses
+-- push_checked.lua.
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -25,7 +34,9 @@ local queue, priority, flags = KEYS[1], ARGV[1], ARGV[2]
 local count = (#ARGV - FIRST_ID_ARG + 1) / 2
 local first_job_arg = FIRST_ID_ARG + count
 
--- MGET accepts keys of any type, so it does not need call().
+-- :priorities has a digit for each existing stream. :next_due is the earliest time at which a
+-- delayed job may be due. MGET cannot fail on a key of the wrong type, so it needs none of the
+-- recovery that call() adds to redis.call().
 local settings =
     redis.call('MGET', queue .. ':priorities', queue .. ':capacity', queue .. ':next_due')
 local used_priorities, capacity, next_due = settings[1], settings[2], settings[3]
@@ -36,8 +47,7 @@ end
 local is_bounded = capacity and (tonumber(capacity) or 0) > 0
 local is_plain = flags == '0' and not is_bounded
 
--- Most calls end here or at the next return. Redis creates each function and table again for every
--- call, which takes a large part of the time for one job.
+-- Case 1: one ordinary job, in a queue without delayed jobs.
 if count == 1 and is_plain and not next_due then
     local entry_id = call('XADD', queue .. ':p' .. priority, '*', 'j', ARGV[first_job_arg])
     call('HSET', queue .. ':ids', ARGV[FIRST_ID_ARG], priority .. ':' .. entry_id)
@@ -45,7 +55,8 @@ if count == 1 and is_plain and not next_due then
     return 1
 end
 
--- Parameters are cheaper than captured variables, each of which Lua allocates.
+-- Appends the first `count` jobs to the stream, and wakes workers. The parameters repeat the
+-- script's variables, because Lua would allocate memory for each captured one.
 local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_arg)
     local stream = queue .. ':p' .. priority
     local ids_and_locations = {'', ''} -- sized for one job, because growing a table is slow
@@ -58,11 +69,14 @@ local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_
     wake_workers(queue, 'ready', count)
 end
 
+-- Case 2: ordinary jobs, and no delayed job is due that would have to enter the stream before them.
 local has_due_jobs = next_due and (tonumber(next_due) or 0) <= current_time()
 if is_plain and not has_due_jobs then
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
     return count
 end
+
+-- Case 3: groups, custom ids, a capacity, or due jobs.
 
 local function has_any_field(key, fields)
     for _, value in ipairs(call('HMGET', key, unpack(fields))) do
@@ -73,11 +87,12 @@ local function has_any_field(key, fields)
     return false
 end
 
--- Checks all ids with a few commands. includes/routes.lua explains :routes and :tags.
+-- Returns false if all ids are certainly unused. An id may belong to another queue if :routes lists
+-- it, or if it looks like a generated id and contains the tag (name hash) of a queue in :tags.
 local function may_have_duplicate(ids)
     local is_seen, tags = {}, {}
     for _, id in ipairs(ids) do
-        if is_seen[id] or id:find('^malformed%-') then -- see includes/locate.lua
+        if is_seen[id] or id:find('^malformed%-') then -- the ids of undecodable entries
             return true
         end
         is_seen[id] = true
@@ -124,6 +139,7 @@ else
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end
 
+-- A custom id does not tell which queue has the job, so :routes must.
 if have_custom_ids then
     local name, routes = queue_name(queue), {}
     for i = 0, count - 1 do

@@ -3,14 +3,14 @@
 -- Stores a batch of jobs, checking for each its id, guard, unique key and the capacity, in this
 -- order. All guards are evaluated before anything is stored.
 --
--- A guard is the application's Lua condition for storing a job. A successor is a job that waits for
--- a running job to release its unique key. A record is a delayed, blocked, done or dead job in the
--- hash :jobs; ready and reserved jobs are stream entries.
+-- If another job owns the unique key, the push is rejected, unless it asks to replace that job's
+-- payload and due time (debouncing); see replace().
 --
 --   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
---   ARGV[1]    1 if the client has registered the queue (routes.c); ignored on a single server
+--   ARGV[1]    1 if the client has registered the queue in the store-wide list, which this script
+--              cannot do on a Cluster; ignored on a single server
 --   ARGV[2]    number of items
---   ARGV[3..]  the push items (includes/push_item.lua)
+--   ARGV[3..]  the items: one job each, with its options (includes/push_item.lua)
 --   then       for each guard: index of its item (from 0), Lua source, number of arguments, and
 --              the arguments
 --
@@ -19,6 +19,14 @@
 --   - the index of the item (from 0)
 --   - the result (RDS_PUSH_* in ../constants.h)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
+--
+-- Terms:
+--   guard        the application's Lua condition for storing a job
+--   successor    a job that waits for another job to release its unique key
+--   record       a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs
+--                are stream entries
+--   attachments  values stored with a job, such as saved step results and signals
+--   admission    flags that say how a job counts against concurrency and rate limits, or 0
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -37,11 +45,14 @@
 
 local is_registered, item_count, first_item_arg = ARGV[1] == '1', tonumber(ARGV[2]), 3
 
+-- The key :priorities exists as long as the queue is registered.
 if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities') == 0 then
     return nil
 end
 
--- Returns the job with another id, marked as custom so that it is checked for duplicates.
+-- Returns the job with another id, marked as custom so that it is checked for duplicates. An
+-- encoded job has a fixed-size prefix, which starts with format, flags and id length, and then the
+-- id.
 local function with_id(job, id)
     local format, flags, id_size = job:byte(1, 3)
     flags = has_custom_id(job) and flags or flags + RDS_CUSTOM_ID
@@ -49,10 +60,12 @@ local function with_id(job, id)
         job:sub(RDS_JOB_PREFIX_SIZE + id_size + 1)
 end
 
--- A replaced job keeps its deduplication window, and is tracked if either push requested that.
+-- Returns the encoded `job` with two settings of the job that it replaces: the deduplication window
+-- (how long the id stays in use after the job ends), and RDS_TRACKED (keep the result) if that was
+-- set. The window is the bytes between group_end and dedup_end, and may be absent.
 local function inherit_retention(old_job, job)
     local _, _, _, old_group_end, old_dedup_end = field_ends(old_job)
-    if not old_dedup_end then
+    if not old_dedup_end then -- the old job is malformed
         return job
     end
     local _, _, _, group_end, dedup_end = field_ends(job)
@@ -64,14 +77,16 @@ local function inherit_retention(old_job, job)
         old_job:sub(old_group_end + 1, old_dedup_end) .. job:sub(dedup_end + 1)
 end
 
--- Repeated replacement may postpone a job by at most max_wait after its first push.
+-- Returns the due time for a replacing item. Repeated replacement may postpone a job by at most
+-- max_wait after its first push.
 local function capped_due_time(item, now, enqueued_at)
     local latest = item.max_wait > 0 and enqueued_at + item.max_wait or math.huge
     return math.max(now, math.min(requested_due_time(item, now), latest))
 end
 
+-- Stores the item as the successor for its unique key. Returns the same as replace().
 local function add_successor(item, now)
-    if not has_capacity(item) then
+    if not ensure_stream_and_check_room(item) then
         return RDS_PUSH_QUEUE_FULL
     end
     local encoded_meta = encode_new_meta(item, now, capped_due_time(item, now, now))
@@ -96,9 +111,9 @@ local function read_ready(queue, location)
     end
 end
 
--- Gives the waiting job with the item's unique key the item's payload and due time. If the key's
--- owner is reserved, the item becomes its successor instead. Returns the result and the id of the
--- job that will run, or nil if the owner has already finished.
+-- Replaces the payload and due time of the job that waits under the item's unique key: the
+-- successor if there is one, and otherwise `owner`. That job keeps its id. Returns RDS_PUSH_* and
+-- the id of the job that will run, or nil if the owner has already finished.
 local function replace(item, owner)
     local queue, now = item.queue, current_time()
     local successor = call('HGET', queue .. ':successor', item.unique_key)
@@ -116,14 +131,15 @@ local function replace(item, owner)
     elseif location then
         old_job, meta, admission = read_ready(queue, location)
     end
-    -- The owner is reserved, was deleted manually, or has attachments.
+    -- An owner that is reserved or has attachments may have done part of its work, so the item runs
+    -- after it instead. An owner that was deleted manually is treated like a reserved one.
     if not old_job or (id == owner and call('EXISTS', attachments_key(queue, id)) == 1) then
         return add_successor(item, now)
     end
 
     local due_at = capped_due_time(item, now, meta.enqueued_at)
     local job = with_id(inherit_retention(old_job, item.job), id)
-    journal_change(queue, old_job, admission, 0)
+    journal_change(queue, old_job, admission, 0) -- the old job stops counting against limits
     reset_attempts(meta, now, due_at)
     call('ZREM', queue .. ':retrying', id)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
@@ -146,12 +162,13 @@ local function replace(item, owner)
     return RDS_PUSH_REPLACED, id
 end
 
--- Returns the result and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
-local function push_item(item, guard_result)
+-- Stores an item if possible. `rejection` is its result from step 1, if any. Returns the result
+-- and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
+local function push_item(item, rejection)
     if has_duplicate_id(item) then
         return RDS_PUSH_ID_EXISTS
-    elseif guard_result then
-        return guard_result
+    elseif rejection then
+        return rejection
     end
     local owner = item.unique_key and call('HGET', item.queue .. ':unique', item.unique_key)
     if owner and not item.max_wait then -- only a replacing push has max_wait
@@ -162,28 +179,28 @@ local function push_item(item, guard_result)
             return result, id
         end
     end
-    if not has_capacity(item) then
+    if not ensure_stream_and_check_room(item) then
         return RDS_PUSH_QUEUE_FULL
     end
     store_item(item)
     return RDS_PUSH_STORED
 end
 
--- Step 1: run the guards.
-local guard_results, arg = {}, first_item_arg + RDS_ITEM_ARGS * item_count
+-- Step 1: run the guards. `rejections` maps the index of each item that fails here to its result.
+local rejections, arg = {}, first_item_arg + RDS_ITEM_ARGS * item_count
 while ARGV[arg] do
     local index, source, arg_count = tonumber(ARGV[arg]), ARGV[arg + 1], tonumber(ARGV[arg + 2])
     local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
     if has_duplicate_id(item) then
-        -- This result is final even if the id expires meanwhile, because the guard has not run.
-        guard_results[index] = RDS_PUSH_ID_EXISTS
+        -- The guard is skipped, so the item must stay rejected even if its id is free by step 2.
+        rejections[index] = RDS_PUSH_ID_EXISTS
     else
         local args = {unpack(ARGV, arg + 3, arg + 2 + arg_count)}
         local ok, value = run_user_script('guard', source, item.queue, args)
         if not ok then
-            return value
+            return value -- an error reply
         elseif not value or value == 0 then
-            guard_results[index] = RDS_PUSH_GUARD_FALSE
+            rejections[index] = RDS_PUSH_GUARD_FALSE
         end
     end
     arg = arg + 3 + arg_count
@@ -194,7 +211,7 @@ fail_at_maxmemory(KEYS[1])
 local reply = {}
 for index = 0, item_count - 1 do
     local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
-    local result, id = push_item(item, guard_results[index])
+    local result, id = push_item(item, rejections[index])
     if result ~= RDS_PUSH_STORED then
         append_all(reply, {index, result, id or ''})
     end

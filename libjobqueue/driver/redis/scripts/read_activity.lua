@@ -1,20 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the newest entries of the activity log. Workers record what they have done in this log, and
--- an entry's weight is how much it counts towards a limit (includes/activity.lua).
+-- Reads the newest entries of the activity log, the statistics and job history that workers keep
+-- for monitoring (includes/activity.lua). Each entry has a weight, usually 1, which stands for its
+-- size. Entries are read until their weights add up to ARGV[4].
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  queue name, or "" for all queues
---   ARGV[3]  earliest time
+--   ARGV[3]  start of the time range (inclusive)
 --   ARGV[4]  total weight of the entries to return
---   ARGV[5]  time from which entries are skipped
+--   ARGV[5]  end of the time range (exclusive)
 --
 -- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
 
 --- @include "includes/activity"
 
 local kind, name, since, weight, before = unpack(ARGV)
-local ids = newest_activity(activity_index(kind, name), since, before, weight)
+local ids = newest_activity_ids(activity_index_key(kind, name), since, before, weight)
 
 return read_activity_entries(kind, ids)

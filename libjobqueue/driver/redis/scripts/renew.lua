@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Extends a worker's lease in a queue. No lease is created for a worker without reserved jobs.
+-- Extends a worker's lease in a queue (its heartbeat), and stores which of its jobs are running. A
+-- missing lease is created only if the worker has reserved jobs there.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
@@ -19,18 +20,19 @@
 
 -- The script counts the worker's jobs by listing them. pending_counts() would list all workers, and
 -- there can be many: the public reserve() function uses a new worker id for each job.
-local ALL = 1000000000
+local NO_LIMIT = 1000000000
 local queue, worker, lease_ms, running = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3]
 local key, now, reserved = queue .. ':worker:' .. worker, current_time(), 0
 
 for _, priority in ipairs(priorities(queue)) do
-    reserved = reserved + #pending_of(queue .. ':p' .. priority, consumer_of(worker), ALL)
+    reserved = reserved + #pending_of(queue .. ':p' .. priority, consumer_of(worker), NO_LIMIT)
 end
 if reserved == 0 and call('EXISTS', key) == 0 then
     return {now, 0, 0, 0}
 end
 
--- After this deletion, Redis allows the script's other writes even at maxmemory.
+-- rescue.lua sets the field 'rescued' when it takes the worker's jobs. This deletion must be the
+-- first write: Redis then allows the script's other writes even at maxmemory.
 local was_rescued = call('HDEL', key, 'rescued')
 store_lease(queue, worker, now, now + lease_ms, lease_ms, 'running', running)
 return {now, reserved, was_rescued, 1}

@@ -26,6 +26,8 @@ local queue, worker, limit = KEYS[1], ARGV[1], tonumber(ARGV[2])
 local stalls_per_crash, server_started_at, history_entry = tonumber(ARGV[3]), ARGV[4], ARGV[5]
 local worker_key, consumer = queue .. ':worker:' .. worker, consumer_of(worker)
 
+-- Since the caller looked, another process may have rescued the jobs, or the worker may have
+-- renewed.
 if not call('ZSCORE', queue .. ':workers', worker) or
     rescue_time(queue, worker, server_started_at) > current_time() then
     return 0
@@ -36,6 +38,8 @@ for delivery in (call('HGET', worker_key, 'running') or ''):gmatch('%S+') do
     is_running[delivery] = true
 end
 
+-- Makes one job ready again, and counts a crash or a stall. A stream entry cannot be changed, so
+-- the two new counts (the rescue counters) go into the hash :rescued, and override its metadata.
 local function rescue_job(priority, entry_id, delivery_count)
     local stream, location = queue .. ':p' .. priority, priority .. ':' .. entry_id
     local job, encoded_meta = read_entry(stream, entry_id)
@@ -89,6 +93,8 @@ if handled > 0 then
     wake_worker(queue, 'ready')
     call('HSET', worker_key, 'rescued', 1)
 end
+
+-- Remove the worker from the queue once it has no jobs left.
 if not has_more then
     for _, stream in ipairs(streams) do
         call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)

@@ -10,16 +10,23 @@
 -- Passing jobs through Lua is slow, so the client may follow this script with a plain XREADGROUP on
 -- one stream: the "direct read". The script then stops where the new jobs of that stream begin.
 --
---   KEYS[1..n]    "{prefix:queue}" for each queue, in order of precedence; only one on a Cluster
+--   KEYS[1..n]    "{prefix:queue}" for each queue, in serving order; only one on a Cluster
 --   ARGV[1..4]    the worker and its lease (`worker` below)
 --   ARGV[5..7]    how much to reserve (`budget` below)
 --   ARGV[8..9]    the stream of the direct read: index in KEYS (0: no direct read) and priority
---   ARGV[10..11]  when Redis started (see rescue_time()), and 1 to report the status of each queue
+--   ARGV[10]      when Redis started (workers then get one lease period to reconnect)
+--   ARGV[11]      1 to report the status of each queue: whether its limits, schedules or flows need
+--                 processing
 --
 -- Returns a flat list:
 --   - the current time
 --   - when maintenance is next due (0: never)
---   - flags such as RDS_EXHAUSTED (../constants.h)
+--   - the sum of these flags:
+--       RDS_EXHAUSTED          no ready jobs remain
+--       RDS_LEASE_STARTED      the worker had no valid lease and was given one
+--       RDS_JOINED_QUEUE       its existing lease was copied to a further queue
+--       RDS_HAS_DIRECT_LEASE   it has a lease in the queue of the direct read
+--       RDS_AVOID_DIRECT_READ  there are large or returned jobs, which need this script
 --   - for each queue, the priorities in use as a string of digits, and if requested the three
 --     values of its status (includes/queue_status.lua)
 -- and then for each reserved job:
@@ -30,8 +37,10 @@
 --   - the encoded job (includes/job.lua)
 --   - the encoded metadata (includes/metadata.lua), or ''
 --   - the crash and stall counts of a rescued job, or ''
---   - its cancel request (0 withdrawn, 1 soft, 2 hard), or '' if the metadata has it
---   - only if the delivery count is above 1: 1 if the job has attachments, otherwise 0
+--   - its cancel request (0 withdrawn, 1 ask the handler to stop, 2 interrupt it), or '' if the
+--     value in the metadata applies
+--   - only if the delivery count is above 1: 1 if the job has attachments (saved step results or
+--     signals), otherwise 0
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -56,9 +65,9 @@ local budget = { -- decreases with each reserved job
 local consumer, now = consumer_of(worker.id), current_time()
 
 local reply = {now, 0, 0} -- the due time and the flags are filled in at the end
-local flags = RDS_EXHAUSTED
+local reply_flags = RDS_EXHAUSTED -- cleared if the budget runs out, because jobs may then remain
 
-local function is_full()
+local function is_budget_spent()
     return budget.jobs <= 0 or budget.bytes <= 0
 end
 
@@ -68,7 +77,8 @@ end
 --   priority_digits  the priorities in use, or '' if it has no stream yet
 --   has_large_jobs   whether it may have jobs above RDS_LARGE_JOB_SIZE
 
--- Most queues of a worker are usually idle, so one command reads the settings of all.
+-- Returns a source for each queue. Most queues of a worker are usually idle, so one command reads
+-- the settings of all.
 local function read_sources(queue_count)
     local keys, values, sources = {}, {}, {}
     for index = 1, queue_count do
@@ -103,7 +113,7 @@ local function report_queues(sources, server_started_at, wants_status)
             reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
         end
         if source.has_large_jobs then
-            flags = with_flag(flags, RDS_AVOID_DIRECT_READ, true)
+            reply_flags = with_flag(reply_flags, RDS_AVOID_DIRECT_READ, true)
         end
 
         if may_have_due_work then
@@ -126,22 +136,24 @@ local function has_lease(queue)
     return lease_is_valid[queue]
 end
 
--- A worker's lease expires at the same time in all its queues.
+-- Gives the worker a lease in a queue. Its leases must all expire at the same time, so a valid
+-- lease in other queues is copied.
 local function create_lease(queue)
     allow_writes_at_maxmemory(queue)
     if tonumber(worker.expires_at) > now then
         store_lease(queue, worker.id, now, worker.expires_at, worker.lease_ms)
-        flags = with_flag(flags, RDS_JOINED_QUEUE, true)
+        reply_flags = with_flag(reply_flags, RDS_JOINED_QUEUE, true)
     else
         store_lease(queue, worker.id, now, now + worker.new_lease_ms, worker.new_lease_ms)
-        flags = with_flag(flags, RDS_LEASE_STARTED, true)
+        reply_flags = with_flag(reply_flags, RDS_LEASE_STARTED, true)
     end
     lease_is_valid[queue] = true
 end
 
 -- Jobs.
 
--- Adds a job to the reply. Only a returned job has the last two arguments.
+-- Adds a job to the reply, deducts it from the budget, and ensures that the worker has a lease.
+-- `count` is the delivery count. Only a returned job has the last two arguments.
 local function deliver(source, priority, entry_id, count, job, meta, rescue_counters, cancel)
     append_all(reply, {
         source.index - 1, priority, entry_id, count, job, meta, rescue_counters or '', cancel or '',
@@ -173,11 +185,11 @@ local function redeliver(source, priority, pending)
     local cancel = call('HGET', queue .. ':delivery', location)
 
     deliver(source, priority, entry_id, delivery_count + 1, job, meta, rescue_counters, cancel)
-    if delivery_count > 0 then
+    if delivery_count > 0 then -- 0 if it was requeued without a delivery, as in reserve_new()
         local id = id_and_key(job, priority, entry_id)
         reply[#reply + 1] = job_has_attachments(queue, id) and 1 or 0
     end
-    flags = with_flag(flags, RDS_AVOID_DIRECT_READ, true)
+    reply_flags = with_flag(reply_flags, RDS_AVOID_DIRECT_READ, true)
 end
 
 -- Reserves requeued and rescued jobs, merging both lists into their original order.
@@ -193,7 +205,7 @@ local function reserve_returned(source, priority)
     local rescued = max_rescued > 0 and pending_of(stream, RESCUED, max_rescued) or {}
 
     local next_requeued, next_rescued = 1, 1
-    while (requeued[next_requeued] or rescued[next_rescued]) and not is_full() do
+    while (requeued[next_requeued] or rescued[next_rescued]) and not is_budget_spent() do
         local requeued_row, rescued_row = requeued[next_requeued], rescued[next_rescued]
         local rescued_is_first =
             not requeued_row or (rescued_row and entry_precedes(rescued_row[1], requeued_row[1]))
@@ -206,13 +218,15 @@ local function reserve_returned(source, priority)
         end
     end
 
-    -- Rescued jobs beyond their own limit are still ready.
-    if budget.rescued_jobs == 0 and has_flag(flags, RDS_EXHAUSTED) and not is_full() then
-        flags = with_flag(flags, RDS_EXHAUSTED, #pending_of(stream, RESCUED, 1) == 0)
+    -- If the budget for rescued jobs has left some of them in the stream, it is not exhausted.
+    if budget.rescued_jobs == 0 and has_flag(reply_flags, RDS_EXHAUSTED) and
+        not is_budget_spent() then
+        reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, #pending_of(stream, RESCUED, 1) == 0)
     end
 end
 
--- XREADGROUP cannot limit bytes, so a byte limit is approached in small steps.
+-- Returns the COUNT for the next XREADGROUP. That command cannot limit bytes, so a byte limit is
+-- approached in small steps.
 local function entries_per_read(source)
     local STEP, STEP_FOR_LARGE_JOBS = 16, 2
     if max_bytes == 0 then
@@ -228,7 +242,7 @@ local empty_streams = {} -- those for which XREADGROUP has returned nothing
 -- Reserves jobs that no worker has read yet.
 local function reserve_new(source, priority)
     local stream = source.queue .. ':p' .. priority
-    while not is_full() do
+    while not is_budget_spent() do
         local count = entries_per_read(source)
         local result =
             call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', count, 'STREAMS', stream, '>')
@@ -240,7 +254,7 @@ local function reserve_new(source, priority)
         local entries, surplus = result[1][2], {} -- the result is {{stream, entries}}
         for i = 1, #entries do
             local entry_id, fields = entries[i][1], entries[i][2]
-            if is_full() then
+            if is_budget_spent() then
                 surplus[#surplus + 1] = entry_id
             else
                 deliver(source, priority, entry_id, 1, decode_entry(fields))
@@ -256,10 +270,12 @@ local function reserve_new(source, priority)
     end
 end
 
--- `direct_priority` is given only for the queue of the direct read.
+-- Reserves from a queue's streams, most urgent first. `direct_priority` is given only for the queue
+-- of the direct read. The new jobs of that stream are left for the client, and less urgent streams
+-- (those of lower precedence) are not read.
 local function reserve_from_queue(source, direct_priority)
     for _, priority in ipairs(decode_priorities(source.priority_digits)) do
-        if is_full() then
+        if is_budget_spent() then
             return
         elseif priority == direct_priority then
             return reserve_returned(source, priority)
@@ -270,7 +286,7 @@ local function reserve_from_queue(source, direct_priority)
             reserve_new(source, priority)
         end
     end
-    if source.has_large_jobs and not direct_priority and not is_full() then
+    if source.has_large_jobs and not direct_priority and not is_budget_spent() then
         call('DEL', source.queue .. ':has_large_jobs') -- every entry of the queue has been read
     end
 end
@@ -280,7 +296,8 @@ local sources = read_sources(IS_CLUSTER and 1 or #KEYS)
 local direct_source, direct_priority = sources[tonumber(ARGV[8])], ARGV[9]
 local next_due = report_queues(sources, ARGV[10], ARGV[11] == '1')
 
--- Step 2: create a lease for the direct read, which cannot do that, if it will return jobs.
+-- Step 2: a plain XREADGROUP cannot create a lease. Create it now if the direct read will find
+-- jobs, that is, if the stream has entries that are not pending.
 if direct_source and not has_lease(direct_source.queue) then
     local stream = direct_source.queue .. ':p' .. direct_priority
     local pending_count = group_field(stream, 'pending') -- XPENDING would list every consumer
@@ -291,7 +308,7 @@ end
 
 -- Step 3: reserve jobs.
 for index = 1, #sources do
-    if is_full() then
+    if is_budget_spent() then
         break
     elseif sources[index] == direct_source then
         reserve_from_queue(direct_source, tonumber(direct_priority))
@@ -308,11 +325,11 @@ for _, empty in ipairs(empty_streams) do
     end
 end
 
-if is_full() then
-    flags = with_flag(flags, RDS_EXHAUSTED, false)
+if is_budget_spent() then
+    reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, false)
 end
 if direct_source and has_lease(direct_source.queue) then
-    flags = with_flag(flags, RDS_HAS_DIRECT_LEASE, true)
+    reply_flags = with_flag(reply_flags, RDS_HAS_DIRECT_LEASE, true)
 end
-reply[2], reply[3] = next_due, flags
+reply[2], reply[3] = next_due, reply_flags
 return reply

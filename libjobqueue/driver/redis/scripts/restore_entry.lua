@@ -1,10 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds one entry to a queue's journal of job events, exactly as another store has returned it.
--- restore.c calls this when a store is copied.
+-- Adds one entry to a queue's journal, the log of job events from which workers update limits and
+-- flows. restore.c calls this when a store is copied, with the entry as the other store returned
+-- it.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
---   ARGV[1]  the encoded entry (includes/journal.lua)
+--   ARGV[1]  the encoded entry (includes/journal.lua); its first byte is its kind
+--
+-- Returns 0.
 
 --- @include "includes/base"
 --- @include "includes/journal"
@@ -13,9 +16,10 @@
 local queue, entry = KEYS[1], ARGV[1]
 
 fail_at_maxmemory(queue)
-ensure_stream(queue, 0) -- lists the queue, which may have nothing else
+ensure_stream(queue, 0) -- adds the queue to the list of queues, even if it has no jobs
 if entry:byte() == JOBQ_JOURNAL_ARRIVAL then
-    -- Arrivals are stored as a count per group. The format adds the mark (8 bytes) and the group.
+    -- An arrival says that `count` jobs of a group have begun to wait for a limit. It is stored as
+    -- a counter per group. The prefix ends with the count; 8 unused bytes and the group follow.
     local _, _, _, _, _, count, _, group = struct.unpack(ENTRY_PREFIX .. 'c8i4c0', entry)
     journal_arrival(queue, group, count)
 else

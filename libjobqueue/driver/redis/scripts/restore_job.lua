@@ -12,11 +12,20 @@
 --   ARGV[8]     1 if it was rescued (made ready again after its worker's lease expired)
 --   ARGV[9]     number of history entries
 --   ARGV[10]    the encoded job
---   ARGV[11]    its metadata, without a sequence number
---   ARGV[12]    its error field (details.c), or ''
+--   ARGV[11]    its metadata, without the sequence number that orders jobs with equal due times
+--   ARGV[12]    its last error as details.c encodes it, or ''
 --   ARGV[13]    '=' and its result, or ''
---   ARGV[14]    its awaited key, or ''
+--   ARGV[14]    the key of the attachment that it waits for, or ''
 --   ARGV[15..]  the history entries, and then the key and the value of each attachment
+--
+-- Returns 0.
+--
+-- Terms:
+--   group        a name, such as a customer, that jobs share for concurrency and rate limits
+--   blocked      waiting until the limits of the job's group let it run
+--   admission    flags that a job gets when those limits let it run (it is then admitted)
+--   successor    a job that waits for another job to release its unique key
+--   attachments  values stored with a job, such as saved step results and signals
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -39,17 +48,20 @@ local job, encoded_meta, last_error, result, awaited = unpack(ARGV, 10, 14)
 local id, unique_key = id_and_key(job)
 local meta, admission = decode_meta(encoded_meta), admission_of(encoded_meta)
 
--- A rescued job is a pending entry of the consumer RESCUED. Only XREADGROUP makes an entry pending,
--- and it also reads all earlier ones. Those are given to REQUEUED, where they stay ready. They are
--- few, because the rescued job was once the first in its queue.
+-- Marks the stream entry at "priority:entry id" as rescued, by making it a pending entry of the
+-- pseudo-consumer RESCUED. Only XREADGROUP makes an entry pending, and it also reads all earlier
+-- ones. Those go to the pseudo-consumer REQUEUED, where they still count as ready. They are few,
+-- because the rescued job was once the first in its queue.
 local function mark_rescued(location)
-    local number, entry_id = split_location(location)
-    local stream = queue .. ':p' .. number
+    local stream_number, entry_id = split_location(location)
+    local stream = queue .. ':p' .. stream_number
     local entries = call('XREADGROUP', 'GROUP', GROUP, REQUEUED, 'STREAMS', stream, '>')[1][2]
     for _, entry in ipairs(entries) do
         local holder = entry[1] == entry_id and RESCUED or REQUEUED
         call('XCLAIM', stream, GROUP, holder, 0, entry[1], 'RETRYCOUNT', 0, 'JUSTID')
     end
+    -- :rescued holds two of the job's 8-byte counters: crashes, and stalls (deliveries that were
+    -- lost before the job started).
     local _, crashes, _, stalls = struct.unpack('c8c8c8c8', meta.counters)
     call('HSET', queue .. ':rescued', location, crashes .. stalls)
 end
@@ -80,7 +92,7 @@ elseif state == JOBQ_BLOCKED then
     call('ZADD', queue .. ':blocked', 0, blocked_member(id, read_record(queue, id)))
 elseif state == JOBQ_DEAD then
     store_dead(queue, id, priority, encoded_meta, job, reason, died_at, keep_until - died_at)
-else
+else -- JOBQ_DONE
     local batch = new_record_batch()
     add_done(batch, id, priority, encoded_meta, job, keep_until)
     store_records(queue, batch)
@@ -101,6 +113,7 @@ for i = FIRST_HISTORY_ARG, first_attachment_arg - 1 do
     append_history(queue, id, ARGV[i])
 end
 if awaited ~= '' or ARGV[first_attachment_arg] then
+    -- The attachments are the last arguments, so one more pair is appended and written with them.
     append_pair(ARGV, AWAITED_FIELD, awaited)
     call_in_chunks('HSET', attachments_key(queue, id), ARGV, first_attachment_arg)
     call('HSET', queue .. ':attached', id, '')

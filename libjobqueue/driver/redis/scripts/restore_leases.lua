@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Gives a lease to each worker that has reserved jobs but no record, so that the jobs are rescued
--- when it expires.
+-- Repairs a queue in which a worker has reserved jobs but no lease in the sorted set :workers. Jobs
+-- are taken from a dead worker only when its lease expires, so these would stay reserved forever.
+-- The script gives each such worker a new lease.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  length in milliseconds of restored leases
@@ -26,6 +27,9 @@ local function restore_leases(stream)
 end
 
 allow_writes_at_maxmemory(queue)
+
+-- Try every possible stream, in case the queue's list of streams was lost too. ensure_stream()
+-- restores that list.
 for priority = 0, RDS_STREAMS - 1 do
     if call('EXISTS', queue .. ':p' .. priority) == 1 then
         ensure_stream(queue, priority)

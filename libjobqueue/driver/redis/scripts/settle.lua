@@ -7,9 +7,6 @@
 --   2. Delete the stream entries. That is all that an ordinary completed job needs.
 --   3. Store the jobs that are retried, dead or kept, and apply the remaining settlements.
 --
--- A failure-hook job is the callback for a job that becomes dead. Each included file explains its
--- own terms; includes/journal.lua explains admission flags and the coordinator.
---
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
 --   ARGV[2]    1 to return when maintenance is next due
@@ -25,11 +22,35 @@
 --   - when maintenance is next due (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
--- The operations and their data are listed in ../constants.h (RDS_OP_*). "Changes" are an 8-byte
+-- The operations (RDS_OP_*; ../constants.h has the details) are:
+--   DELETE_*           done; the four variants differ in how much there is to clean up
+--   RETAIN*            done, but kept for `operand` milliseconds; a TOMBSTONE has no body
+--   RETRY              run again after `operand` milliseconds
+--   AWAIT              the same, but only delayed while the job waits for an attachment
+--   MARK_DEAD          failed for good; `operand` combines the reason and the retention
+--   BLOCK              wait until a concurrency or rate limit lets the job run
+--   REQUEUE*           give the job back, at its old position
+--   PROGRESS, STARTED  still reserved; store its progress, or that it has started
+--   RELEASE_KEY        still reserved; release its unique key
+--
+-- The data of RETAIN* to REQUEUE* in this list is called "changes". It consists of an 8-byte
 -- `operand`, the job's eight counters (includes/metadata.lua), and four optional strings: error,
 -- history entry, result and group. Each string is preceded by a byte that is 1 if it is present,
 -- and by its 4-byte length. The changes of a retry may be followed by a revision: the new priority
 -- (1 byte), the optional strings group and header, and the body. settle.c writes this format.
+--
+-- Terms:
+--   failure hook   a job that runs the callback for a job that has become dead
+--   details        a job's error, history and result, in the hash :detail
+--   delivery data  a reserved job's cancel request, progress and start flag, in the hash :delivery
+--   attachments    values stored with a job, such as saved step results and signals
+--   rescued        made ready again because the lease of the job's worker expired
+--   route          a store-wide mapping from a job id to its queue
+--   group          a name, such as a customer, that jobs share for limits (GROUP is unrelated: it
+--                  is the streams' consumer group)
+--   admission      flags that say how a job counts against concurrency and rate limits, or 0
+--   journal        the queue's log of job events, from which workers update limits and flows;
+--                  journal_change() takes a job's old and new admission
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -47,8 +68,8 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local CHANGES = '<i8c64BI4c0BI4c0BI4c0BI4c0'
-local REVISION = '<BBI4c0BI4c0'
+local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
+local REVISION_FORMAT = '<BBI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
@@ -58,8 +79,8 @@ local stream_count, arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
 local has_extras = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters',
     queue .. ':attached', queue .. ':rescued') > 0
 local must_notify = has_extras and has_waiters(queue)
-local has_delivery_data = has_extras and call('EXISTS', queue .. ':delivery') == 1
-local has_attachments = has_extras and call('EXISTS', queue .. ':attached') == 1
+local may_have_delivery_data = has_extras and call('EXISTS', queue .. ':delivery') == 1
+local any_has_attachments = has_extras and call('EXISTS', queue .. ':attached') == 1
 
 -- Maps the worker's pending entries in an id range to their delivery counts.
 local function read_delivery_counts(stream, from, to, page_size)
@@ -140,7 +161,8 @@ for _ = 1, stream_count do
             delivery_count = (code - op) / RDS_OP_RANGE
         end
 
-        -- Assign the settlement to step 2 or step 3.
+        -- The worker still holds the job if the entry is pending for it with the same delivery
+        -- count. Simple deletions, whose data is the job id, go to step 2 and all else to step 3.
         local is_valid, id = delivery_counts[entry_id] == delivery_count, nil
         if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
             id = data
@@ -166,17 +188,19 @@ for _ = 1, stream_count do
             reply[#reply + 1] = index
             is_rejected[index] = true
         elseif op == RDS_OP_PROGRESS or op == RDS_OP_STARTED then -- the job stays reserved
-            has_delivery_data = true
+            may_have_delivery_data = true -- step 3 writes it
         elseif op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then -- it keeps its entry
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
         elseif op ~= RDS_OP_RELEASE_KEY then -- it leaves the stream
             delivery_counts[entry_id] = nil
             entry_ids[#entry_ids + 1] = entry_id
-            -- An id that can be reused must not inherit attachments, even if :attached is lost.
-            if op ~= RDS_OP_RETAIN and (has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
+            -- Note the key for step 2's check for attachments. Only a plain deletion relies on the
+            -- index :attached. Other jobs may have an id that the application reuses, and the next
+            -- job with that id must not inherit attachments if the index was lost.
+            if op ~= RDS_OP_RETAIN and (any_has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
                 attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
             end
-            if has_delivery_data then
+            if may_have_delivery_data then
                 append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
             end
             if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and op ~= RDS_OP_BLOCK then
@@ -207,7 +231,8 @@ if #routed_ids > 0 then
     call('HDEL', queue .. ':detail', unpack(stale_details))
 end
 
--- Most jobs have no attachments, so one command checks for all.
+-- Delete the attachments of completed jobs, and stop failed jobs from waiting for one. Most jobs
+-- have no attachments, so one command checks for all.
 if #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0 then
     for _, id in ipairs(deleted_ids) do
         delete_attachments(queue, id)
@@ -231,7 +256,7 @@ end
 
 -- Most calls end here. Redis creates a script's functions again on every call, and creating those
 -- of step 3 takes longer than completing one job.
-if #settlements == 0 and not (has_delivery_data or must_notify or has_failure_hooks) then
+if #settlements == 0 and not (may_have_delivery_data or must_notify or has_failure_hooks) then
     return final_reply()
 end
 
@@ -246,27 +271,31 @@ local retried = {} -- maps the ids of retried jobs to their metadata
 local completed_ids, completed_details = {}, {} -- jobs to delete; their fields of :detail
 local details = {} -- fields and values to write to :detail
 local history_fields, history_entries = {}, {} -- histories to extend; the entry for each
-local merged_fields = {} -- histories to delete, because a new error includes them
+local obsolete_histories = {} -- histories to delete, because a new error includes them
 
-skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
+skip_journal_wakeup(queue) -- the calling worker processes the new journal entries itself
 
 local function location_of(settlement)
     return settlement.priority .. ':' .. settlement.entry_id
 end
 
+-- These two return a job's admission flags and its cancel request (0: none). A stream entry cannot
+-- be changed, so :delivery may have newer values than the entry's metadata.
 local function current_admission(settlement)
-    local encoded_meta = has_delivery_data and
+    local encoded_meta = may_have_delivery_data and
         current_meta(queue, location_of(settlement), settlement.meta) or settlement.meta
     return encoded_meta == '' and 0 or admission_of(encoded_meta)
 end
 
 local function current_cancel_request(settlement)
-    return has_delivery_data and cancel_request(queue, location_of(settlement), settlement.meta) or
+    return may_have_delivery_data and
+        cancel_request(queue, location_of(settlement), settlement.meta) or
         cancel_of(settlement.meta)
 end
 
--- Reports that a job is done or dead, and releases its unique key.
-local function end_job(settlement, event, reason, result)
+-- Writes to the journal that a job is done or dead, if a limit or a flow (RDS_JOURNALED) needs to
+-- know, and releases the job's unique key.
+local function report_end_and_release_key(settlement, event, reason, result)
     local job, admission = settlement.job, current_admission(settlement)
     local flags = flags_of(job) or 0
     if admission > 0 or has_flag(flags, RDS_JOURNALED) then
@@ -277,14 +306,15 @@ local function end_job(settlement, event, reason, result)
     end
 end
 
--- Decodes an operation's changes, and collects the error, history entry and result. Returns whether
--- there were any of these, and the operand, counters, result, group and revision.
-local function read_changes(id, data)
+-- Decodes an operation's changes, and adds the error, history entry and result to the pending
+-- writes. Returns whether there were any of these three, and then the operand, counters, result (or
+-- false), group (or '') and revision (or '').
+local function decode_and_collect_changes(id, data)
     local operand, counters, has_error, err, has_history, history_entry, has_result, result, _,
-        group, revision_start = struct.unpack(CHANGES, data)
+        group, revision_start = struct.unpack(CHANGES_FORMAT, data)
     if has_error == 1 then
         append_pair(details, ERROR_PREFIX .. id, err)
-        merged_fields[#merged_fields + 1] = HISTORY_PREFIX .. id -- `err` includes the history
+        obsolete_histories[#obsolete_histories + 1] = HISTORY_PREFIX .. id
     end
     if has_history == 1 then
         local count = #history_fields + 1
@@ -297,18 +327,19 @@ local function read_changes(id, data)
         group, data:sub(revision_start)
 end
 
--- Returns the updated metadata of a job that leaves its stream, and keeps its progress.
+-- Returns the decoded metadata of a job that leaves its stream, and saves what was stored under its
+-- entry id: the counters in :rescued move into the metadata, and the progress into the details.
 local function finish_delivery(settlement)
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
     meta.has_attachments = meta.has_attachments or
-        has_attachments and job_has_attachments(queue, settlement.id)
+        any_has_attachments and job_has_attachments(queue, settlement.id)
     local rescue_counters =
         has_rescued_jobs and call('HGET', queue .. ':rescued', location_of(settlement))
     if rescue_counters then
         call('HDEL', queue .. ':rescued', location_of(settlement))
         merge_rescue_counters(meta, rescue_counters)
     end
-    local progress = has_delivery_data and
+    local progress = may_have_delivery_data and
         call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location_of(settlement))
     if progress then
         append_pair(details, RESULT_PREFIX .. settlement.id, progress)
@@ -317,8 +348,11 @@ local function finish_delivery(settlement)
     return meta
 end
 
+-- Deletes a completed job that needs more cleanup than step 2 does. The settlement's data is '='
+-- followed by the result, or ''.
 local function delete_completed(settlement)
-    end_job(settlement, JOBQ_JOB_EVENT_DONE, 0, settlement.data ~= '' and settlement.data:sub(2))
+    report_end_and_release_key(settlement, JOBQ_JOB_EVENT_DONE, 0,
+        settlement.data ~= '' and settlement.data:sub(2))
     if has_rescued_jobs then
         call('HDEL', queue .. ':rescued', location_of(settlement))
     end
@@ -326,6 +360,7 @@ local function delete_completed(settlement)
     append_detail_fields(completed_details, settlement.id)
 end
 
+-- Reports, only once, that a job that counts against a limit has started.
 local function mark_started(settlement)
     local admission = current_admission(settlement)
     if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) then
@@ -335,23 +370,27 @@ local function mark_started(settlement)
     end
 end
 
+-- Keeps a completed job for `retention_ms`.
 local function retain(settlement, meta, retention_ms, result)
     local job = settlement.op == RDS_OP_RETAIN and settlement.job or without_body(settlement.job)
-    end_job(settlement, JOBQ_JOB_EVENT_DONE, 0, result)
+    report_end_and_release_key(settlement, JOBQ_JOB_EVENT_DONE, 0, result)
     add_done(records, settlement.id, settlement.priority, encode_meta(meta), job,
         now + retention_ms)
 end
 
--- The job will become ready or blocked. If `admission` is not 0, it goes to the front of its group.
+-- Collects a job that waits again without a delay. It will become ready, or blocked if it has a
+-- group. If `admission` is not 0, the job has had its turn already, and goes to the front of its
+-- group.
 local function unreserve(settlement, encoded_meta, admission)
     settlement.meta = admission > 0 and with_admission(encoded_meta, admission) or encoded_meta
     unreserved[#unreserved + 1] = settlement
 end
 
 -- Gives a retried job a new priority, payload and perhaps group. Returns the admission flags that
--- it keeps. Afterwards, location_of() no longer applies.
+-- it keeps. This overwrites settlement.priority, so location_of() must not be called afterwards.
 local function revise(settlement, revision, admission)
-    local priority, _, group, has_header, header, body_start = struct.unpack(REVISION, revision)
+    local priority, _, group, has_header, header, body_start =
+        struct.unpack(REVISION_FORMAT, revision)
     if group ~= '' then
         journal_change(queue, settlement.job, admission, 0)
         settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
@@ -362,6 +401,7 @@ local function revise(settlement, revision, admission)
     return admission
 end
 
+-- Schedules a job's next run, after `delay_ms` or at once.
 local function retry(settlement, meta, delay_ms, revision)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
     local cancel = current_cancel_request(settlement)
@@ -372,20 +412,23 @@ local function retry(settlement, meta, delay_ms, revision)
         admission = revise(settlement, revision, admission)
     end
 
-    -- A job of an ordered group keeps that flag, so that later jobs do not overtake its retry.
-    local kept = has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
+    -- The job stops counting against its limits. Only JOBQ_ADMISSION_ORDERED stays: in a group that
+    -- runs in strict order, it keeps later jobs from overtaking the retry.
+    local kept_admission =
+        has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
     if meta.available_at > now then
-        journal_change(queue, settlement.job, admission, kept)
-        add_delayed(records, settlement.id, settlement.priority, with_admission(encoded_meta, kept),
-            settlement.job, meta.available_at)
-    elseif kept > 0 then
-        unreserve(settlement, encoded_meta, admission) -- blocking the job reports the change
+        journal_change(queue, settlement.job, admission, kept_admission)
+        add_delayed(records, settlement.id, settlement.priority,
+            with_admission(encoded_meta, kept_admission), settlement.job, meta.available_at)
+    elseif kept_admission > 0 then
+        unreserve(settlement, encoded_meta, admission) -- block_jobs() will write to the journal
     else
         journal_change(queue, settlement.job, admission, 0)
         unreserve(settlement, encoded_meta, 0)
     end
 end
 
+-- Makes a job wait for the limits of `group`, or of its current group if that is ''.
 local function block(settlement, meta, group)
     local cancel, admission = current_cancel_request(settlement), current_admission(settlement)
     if group ~= '' then
@@ -397,7 +440,7 @@ end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
     reason = current_cancel_request(settlement) > 0 and JOBQ_REASON_CANCELLED or reason
-    end_job(settlement, JOBQ_JOB_EVENT_DEAD, reason)
+    report_end_and_release_key(settlement, JOBQ_JOB_EVENT_DEAD, reason)
     add_dead(records, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)
 end
@@ -407,7 +450,7 @@ local function apply_changes(settlement)
     local op, id = settlement.op, settlement.id
     local meta = finish_delivery(settlement) -- first, because a result replaces the progress
     local has_details, operand, counters, result, group, revision =
-        read_changes(id, settlement.data)
+        decode_and_collect_changes(id, settlement.data)
     meta.has_detail = meta.has_detail or has_details
     if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
         meta.counters = counters
@@ -435,7 +478,7 @@ for i = 1, #settlements do
         call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
             op == RDS_OP_REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
         if data ~= '' then
-            read_changes(id, data)
+            decode_and_collect_changes(id, data)
         end
         has_requeued = true
     elseif op == RDS_OP_RELEASE_KEY then
@@ -461,7 +504,7 @@ if #history_fields > 0 then
     end
 end
 call_in_chunks('HSET', queue .. ':detail', details)
-call_in_chunks('HDEL', queue .. ':detail', merged_fields)
+call_in_chunks('HDEL', queue .. ':detail', obsolete_histories)
 
 store_records(queue, records)
 update_retrying(queue, retried)

@@ -4,6 +4,9 @@
 -- for them. Also schedules maintenance of these queues for the time when the worker's lease would
 -- expire.
 --
+-- The sorted sets :active_queues, :due, :queues and :route_checks are maintenance schedules. Each
+-- member is scored by when it must next be checked (claim_maintenance.lua).
+--
 --   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1]    worker id
 --   ARGV[2]    milliseconds until the worker's lease expires

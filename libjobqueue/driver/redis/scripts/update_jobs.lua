@@ -1,20 +1,33 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Applies an operator's action to jobs that are not reserved: retries dead jobs, deletes jobs, or
--- makes delayed jobs run now. jobq_update_params in driver/interface.h lists the error codes.
+-- makes delayed jobs run now. A retry or "run now" can also edit the job's payload.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    JOBQ_UPDATE_*
 --   ARGV[2]    the states to act on, one bit each
---   ARGV[3]    1 to leave out the jobs that have attachments or are journaled, as in a flow
+--   ARGV[3]    1 to leave out the jobs that have attachments or are journaled
 --   ARGV[4]    1 for a dry run
 --   ARGV[5]    1 if a retry deletes the attachments
 --   ARGV[6]    the number of jobs
 --   ARGV[7..9] the header, body and history entry of an edit; empty if there is none
---   ARGV[10..] the ids, and then optionally the fence (delivery number) of each as the caller read
---              it; a job that has run since then counts as not found
+--   ARGV[10..] the ids, and then optionally the fence of each as the caller read it;
+--              a job that has run since then counts as not found
 --
--- Returns one result per id: 0 or an error code.
+-- Returns one result per id:
+--   0               success
+--   JOBQ_ENOTFOUND  there is no such job in the given states
+--   JOBQ_EPENDING   it was left out because of ARGV[3]
+--   JOBQ_ELIMIT     it cannot be retried, because its retention has ended
+--   JOBQ_EEXISTS    another job owns its unique key
+--   JOBQ_EINVAL     it cannot run now, because it waits for an attachment, such as a signal
+--
+-- Terms:
+--   record       a delayed, blocked, done or dead job, stored in the hash :jobs
+--   location     "priority:entry id", the stream entry of a ready or reserved job
+--   attachments  values stored with a job, such as saved step results and signals
+--   journaled    the job's end is written to the queue's event log, as a chain or batch requires
+--   fence        a job's total number of deliveries, which is never reset
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -29,7 +42,7 @@
 --- @include "includes/streams"
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
-local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
+local only_plain, dry_run, drops_attachments = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
 local FIRST_ID_ARG = 10
 local first_fence_arg = FIRST_ID_ARG + tonumber(ARGV[6])
 local ids = {unpack(ARGV, FIRST_ID_ARG, first_fence_arg - 1)}
@@ -37,14 +50,16 @@ local fences = {unpack(ARGV, first_fence_arg)}
 local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
--- Limits may have appended a suffix to the job's group. A retried job is matched against them anew.
-local function without_lane_suffix(job, id)
-    local lane = group_of(job)
-    local separator = lane and lane:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
-    return separator and with_group(job, id, lane:sub(1, separator - 1)) or job
+-- Returns the job without the suffix that limits may have appended to its group (such as a
+-- customer). The suffix stands for the limits that matched, and a retried job is matched anew.
+local function with_pushed_group(job, id)
+    local group = group_of(job)
+    local separator = group and group:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
+    return separator and with_group(job, id, group:sub(1, separator - 1)) or job
 end
 
--- Changes `record`, which the caller then stores.
+-- Puts the edited payload, if any, into `record`, which the caller then stores. Also notes the edit
+-- in the job's history.
 local function apply_edit(id, record)
     if new_body ~= '' then
         record.job = with_payload(record.job, new_header ~= '' and new_header, new_body)
@@ -53,6 +68,7 @@ local function apply_edit(id, record)
     end
 end
 
+-- Gives a dead job a fresh set of attempts and enqueues it. Returns its result.
 local function retry(id, record)
     local unique_key = unique_key_of(record.job)
     if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
@@ -69,13 +85,13 @@ local function retry(id, record)
         local meta = decode_meta(record.meta)
         reset_attempts(meta, now, now)
         delete_finished_record(queue, id)
-        if is_fresh then
+        if drops_attachments then
             delete_attachments(queue, id)
         end
         meta.has_attachments = job_has_attachments(queue, id)
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
         store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
-            without_lane_suffix(record.job, id))
+            with_pushed_group(record.job, id))
         if unique_key then
             call('HSET', queue .. ':unique', unique_key, id)
         end
@@ -83,8 +99,9 @@ local function retry(id, record)
     return 0
 end
 
+-- Ends the delay of a job. Returns its result.
 local function run_now(id, record)
-    if record.time == IS_SUCCESSOR then -- it waits for another job's unique key
+    if record.time == IS_SUCCESSOR then -- a marker, not a time: it waits for a unique key
         return JOBQ_EEXISTS
     elseif awaited_key(queue, id) then
         return JOBQ_EINVAL
@@ -95,6 +112,7 @@ local function run_now(id, record)
     return 0
 end
 
+-- Whether a stream has delivered entries. If not, its jobs need no check for a reservation.
 local has_pending = memoize(function(stream) return pending_counts(stream)[1] ~= nil end)
 
 -- Returns a stream entry in the form that delete_jobs() takes, unless a worker has reserved it.
@@ -107,6 +125,7 @@ local function read_ready(location)
     end
 end
 
+-- Returns the fence of a result of read_job(). Redis counts the deliveries of a stream entry.
 local function fence_of(found)
     if not found.location then
         return decode_meta(found.meta).fence
@@ -116,13 +135,15 @@ local function fence_of(found)
     return decode_meta(found.meta, entry_id, delivery_count).fence
 end
 
--- Returns nil if the job is reserved or missing. The last two arguments may be false.
+-- Returns a job's record or the result of read_ready(), or nil if the job is reserved or missing.
+-- The last two arguments are its values in :jobs and :ids, or false where it has none.
 local function read_job(id, encoded_record, location)
     if not encoded_record then
         location = location or locate(queue, id)
         return location and read_ready(location)
     end
     local record = decode_record(encoded_record)
+    -- A corrupt record has no readable state, so the indexes of dead jobs decide.
     if record.is_corrupt and read_dead_record(queue, id) then
         record.state = JOBQ_DEAD
     end

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tells a worker that serves many queues when each of them next has work (watch.c). Work is a ready
--- or due job, or a round of the coordinator (includes/queue_status.lua).
+-- or due job, or a round: a run of the coordinator, the code that applies limits, fires schedules
+-- and advances flows. Only one process at a time holds the claim (lock) for a queue's round.
 --
 -- For a queue without ready jobs, the script also requests a notification: it puts the channel that
 -- all such workers share first in the queue's list of idle workers. The next script that wakes a
@@ -11,11 +12,12 @@
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the channel
 --   ARGV[3]     worker id
---   ARGV[4]     when Redis started (no job is rescued for one lease period after that)
+--   ARGV[4]     when Redis started (workers then get one lease period to reconnect)
 --
 -- Returns a flat list with three durations in milliseconds, at most an hour, for each queue:
 --   - until a job or a round of the coordinator is due
---   - until another process's claim on that round ends
+--   - until another process's claim ends (0: none), or until a job is due if that is sooner,
+--     because a job need not wait for the claim
 --   - until the lease of another worker expires
 
 --- @include "includes/base"
@@ -23,7 +25,7 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local IDLE_TTL_MS = 2 * HOUR_MS -- as in poll.lua
+local IDLE_TTL_MS = 2 * HOUR_MS -- the lifetime of :idle, as in poll.lua
 local queue_count, channel, worker = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 local server_started_at, now, reply = tonumber(ARGV[4]), current_time(), {}
 
@@ -31,8 +33,8 @@ local function time_until(at)
     return math.max(0, math.min(at - now, HOUR_MS))
 end
 
--- Returns the three durations of a queue.
-local function check(queue)
+-- Returns the three durations of a queue, and requests a notification unless it has ready jobs.
+local function watch_queue(queue)
     if has_ready_jobs(queue) then
         return {0, 0, HOUR_MS}
     end
@@ -50,9 +52,9 @@ local function check(queue)
 
     local job_at = next_job_time(queue)
     local flags, round_at, claimed_until = queue_status(queue, now)
-    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then
+    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then -- a round would let waiting jobs run
         round_at = now
-    elseif round_at <= 0 then
+    elseif round_at <= 0 then -- no round is planned
         round_at = NEVER
     end
     return {
@@ -64,6 +66,6 @@ end
 
 allow_writes_at_maxmemory(KEYS[1])
 for i = 1, queue_count do
-    append_all(reply, check(KEYS[i]))
+    append_all(reply, watch_queue(KEYS[i]))
 end
 return reply

@@ -3,9 +3,10 @@
 -- Stores the activity log, in which workers record what they have done, such as metrics. Its keys
 -- are store-wide, so that one script can read the entries of all queues on a Cluster too.
 --
--- An entry (jobq_activity in driver/interface.h) has a kind, queue, time and label, which identify
--- it, and four sums, a peak and data, whose meaning depends on the kind. Its weight is how much it
--- counts towards the limit of a read or of the log's size.
+-- An entry (jobq_activity in driver/interface.h) is identified by its kind, queue, time and label.
+-- It holds four sums, a peak (a maximum, such as the longest run time) and opaque data, whose
+-- meaning depends on the kind. Its weight, usually 1, stands for its size: reading and trimming are
+-- limited by total weight instead of by the number of entries.
 --
 -- An entry's id is "WEIGHT TIME QUEUE\0LABEL". Two sorted sets index the ids by time: one for the
 -- kind, and one for the kind and queue. A hash maps each id to the four sums and the peak, each
@@ -13,11 +14,12 @@
 
 --- @include "includes/base"
 
-local function activity_index(kind, name)
+-- Returns the key of the sorted set for the queue `name`, or for all queues if that is ''.
+local function activity_index_key(kind, name)
     return PREFIX .. ':activity:' .. kind .. (name == '' and '' or ':' .. name)
 end
 
-local function activity_values(kind)
+local function activity_values_key(kind)
     return PREFIX .. ':activity_values:' .. kind
 end
 
@@ -27,11 +29,12 @@ local function parse_activity_id(id)
     return math.max(tonumber(weight) or 1, 1), at or 0, name or '', label or ''
 end
 
--- Returns a list of the five numbers and the data, which is empty if the entry is missing.
+-- Returns {four sums, peak, data}, or an empty list if the entry is missing.
 local function read_activity_value(kind, id)
-    local value = call('HGET', activity_values(kind), id) or ''
+    local value = call('HGET', activity_values_key(kind), id) or ''
+    -- The final () captures the position of the data. Matching the data itself would be slow.
     local fields = {value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) ()')}
-    local data_start = fields[#fields] -- capturing the data itself would visit every byte
+    local data_start = fields[#fields]
     if data_start then
         fields[#fields] = value:sub(data_start)
     end
@@ -52,7 +55,7 @@ local function read_activity_entries(kind, ids)
 end
 
 -- Returns the first ids whose weights add up to at least `weight`.
-local function first_activity(ids, weight)
+local function take_up_to_weight(ids, weight)
     local first, weight_left = {}, tonumber(weight)
     for i, id in ipairs(ids) do
         if weight_left <= 0 then
@@ -64,17 +67,18 @@ local function first_activity(ids, weight)
     return first
 end
 
--- The same for the newest ids between two times.
-local function newest_activity(index, since, before, weight)
+-- Returns the ids with since <= time < before, newest first, until their weights reach `weight`.
+-- Each weighs at least 1, so `weight` also bounds their number.
+local function newest_activity_ids(index, since, before, weight)
     local ids = call('ZRANGE', index, '(' .. before, since, 'BYSCORE', 'REV', 'LIMIT', 0, weight)
-    return first_activity(ids, weight)
+    return take_up_to_weight(ids, weight)
 end
 
 local function delete_activity(kind, ids)
     for _, id in ipairs(ids) do
         local _, _, name = parse_activity_id(id)
-        call('HDEL', activity_values(kind), id)
-        call('ZREM', activity_index(kind, ''), id)
-        call('ZREM', activity_index(kind, name), id)
+        call('HDEL', activity_values_key(kind), id)
+        call('ZREM', activity_index_key(kind, ''), id)
+        call('ZREM', activity_index_key(kind, name), id)
     end
 end

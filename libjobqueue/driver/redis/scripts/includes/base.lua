@@ -20,10 +20,13 @@ local function is_error(reply)
     return type(reply) == 'table' and reply.err
 end
 
--- Removes the cause of a command's error, if possible. A key of the wrong type was overwritten by
--- another program and has none of our data. It is renamed to KEY:damaged, which `jobqueue doctor`
--- reports, because it would otherwise stop every worker of its queue, in the middle of a script.
--- For the same reason, a counter that cannot be incremented restarts from 0.
+-- Removes the cause of a command's error, if possible. The error would otherwise stop every worker
+-- of the queue, in the middle of a script. `...` are the command's arguments.
+--
+-- A key of the wrong type was overwritten by another program and has none of our data. It is
+-- renamed to KEY:damaged, which `jobqueue doctor` reports. The key is taken to be the first
+-- argument that starts with "{...}". A counter that cannot be incremented is deleted, and so
+-- restarts from 0.
 local function repair_key(err, command, ...)
     if err:find('WRONGTYPE', 1, true) then
         for _, key in ipairs({...}) do
@@ -89,7 +92,8 @@ local function allow_writes_at_maxmemory(base_key)
     call('DEL', base_key .. ':noop')
 end
 
--- Executes a command that could allocate memory, so that a push fails before it changes anything.
+-- Aborts the script if the server is at maxmemory. Call it before the first write. The empty
+-- SETRANGE changes nothing, but Redis treats it as a command that allocates memory.
 local function fail_at_maxmemory(base_key)
     call('SETRANGE', base_key .. ':noop', 0, '')
 end
@@ -118,7 +122,7 @@ local function append_pair(list, first, second)
     list[length + 1], list[length + 2] = first, second
 end
 
--- Returns a function that calls `compute` only once for each argument. It must not return nil.
+-- Returns a function that calls `compute` only once for each argument. A nil is not cached.
 local function memoize(compute)
     local results = {}
     return function(argument)

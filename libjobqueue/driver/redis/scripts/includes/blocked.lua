@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores blocked jobs. A job that has a group, such as a customer, is blocked until the group's
--- limits allow it to run. The coordinator then admits it: it makes the job ready (kv_commit.lua).
+-- concurrency and rate limits allow it to run. A worker then admits it (kv_commit.lua): the job
+-- becomes ready, and gets admission flags that say how it counts against the limits. Workers learn
+-- of newly blocked jobs (arrivals) and of changed flags from the journal, the queue's event log.
 --
 -- Blocked jobs are records in the hash :jobs. The sorted set :blocked indexes them for all groups,
 -- in the order in which they will be admitted. Its scores are 0, so Redis orders the members by
@@ -10,7 +12,8 @@
 --   group, a NUL byte, 0 for a job that goes first or else 1, 9 minus the priority (1 byte each),
 --   available time, sequence number (8 bytes each, big-endian), job id
 --
--- A member can be computed from the job's record.
+-- A job "goes first" if it was put at the front of its group, for example because it had been
+-- admitted before. Its record then has the marker GOES_FIRST in the field `time`.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -18,12 +21,14 @@
 --- @include "includes/metadata"
 --- @include "includes/records"
 
+-- The part of a member between the group and the id, starting with the NUL byte.
 local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8', 19
 
+-- Returns the member of :blocked for a job's record.
 local function blocked_member(id, record)
     local _, _, _, _, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
-    local section = record.time == GOES_FIRST and 0 or 1
-    local order = struct.pack(ORDER_FIELDS, 0, section, JOBQ__TOP_PRIORITY - record.priority,
+    local front_or_back = record.time == GOES_FIRST and 0 or 1
+    local order = struct.pack(ORDER_FIELDS, 0, front_or_back, JOBQ__TOP_PRIORITY - record.priority,
         available_at, sequence)
     return (group_of(record.job) or '') .. order .. id
 end
@@ -32,7 +37,7 @@ local function id_of_member(member)
     return member:sub((member:find('\0', 1, true) or 1) + ORDER_SIZE)
 end
 
--- Whether a member of :blocked is the current one for a record.
+-- Whether a member of :blocked is up to date: the job is still blocked, and at that position.
 local function is_member_of(member, id, record)
     return record.state == JOBQ_BLOCKED and blocked_member(id, record) == member
 end
@@ -63,9 +68,11 @@ local function visit_blocked(queue, from, to, count, visit)
     end
 end
 
--- Returns the latest available time of a group's blocked jobs of one priority if that is in the
--- future, which means that the clock has stepped back. Otherwise returns 0.
+-- Detects that the server's clock was set back. Jobs are blocked only once they are due, so their
+-- available times are normally in the past. Returns the latest one among a group's jobs of one
+-- priority if it is in the future, and otherwise 0.
 local function latest_future_time(queue, group, priority)
+    -- The members of these jobs all start with this prefix, which the available time follows.
     local prefix = group .. struct.pack('BBB', 0, 1, JOBQ__TOP_PRIORITY - priority)
     local from = '[' .. prefix .. struct.pack('>i8', current_time() + 1)
     local to = '(' .. prefix .. '\127' -- above the first byte of any time
@@ -83,9 +90,9 @@ local function block_jobs(queue, records)
     local min_time = {} -- by priority and group
     for i, record in ipairs(records) do
         local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
-        record.priority = record.priority % RDS_PRIORITIES
+        record.priority = record.priority % RDS_PRIORITIES -- it may have been a stream number
 
-        -- A job must not overtake earlier ones because the clock has stepped back.
+        -- A job must not overtake earlier ones because the clock was set back.
         local key = record.priority .. group
         min_time[key] = min_time[key] or latest_future_time(queue, group, record.priority)
         if min_time[key] > available_time_of(record.meta) then

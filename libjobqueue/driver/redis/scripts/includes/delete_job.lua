@@ -1,9 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes jobs and releases their unique keys. A successor is a job that waits for a running job to
--- release its unique key. A location is "priority:entry id", the position of a job in the queue's
--- streams. A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved
--- jobs are stream entries.
+-- Removes jobs from where they are stored, and releases their unique keys. delete_jobs() and
+-- delete_finished_job() delete jobs completely. The other functions each remove one part, and also
+-- serve scripts that move a job to another state.
+--
+-- Terms:
+--   record       a delayed, blocked, done or dead job, stored in the hash :jobs
+--   entry        a ready or reserved job, stored in the stream of its priority
+--   location     where a job is: "priority:entry id" for an entry, or IN_RECORDS
+--   blocked      waiting until a concurrency or rate limit lets the job run
+--   successor    a job that waits for another job to release its unique key
+--   attachments  values stored with a job, such as saved step results and signals
+--   admission    flags that say how a job counts against concurrency and rate limits, or 0
+--   journal      the queue's log of job events, from which workers update limits and flows
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -29,7 +38,7 @@ local function delete_waiting_record(queue, id, record)
     call('HDEL', queue .. ':jobs', id)
 end
 
--- Makes a delayed job ready or blocked.
+-- Ends a job's delay now: replaces its delayed record with a ready or blocked job.
 local function end_delay(queue, id, record)
     local due_at = math.min(current_time(), available_time_of(record.meta))
     local encoded_meta = with_available_time(record.meta, due_at)
@@ -63,7 +72,8 @@ local function release_unique_key(queue, unique_key, id)
         store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
     else
         delete_waiting_record(queue, successor, record)
-        -- This promotes no other job, because the caller may be about to delete that one too.
+        -- store_ready_or_blocked() would also move other due jobs into the streams. That must not
+        -- happen here, because the caller may have read their records and be about to delete them.
         record.id = successor
         make_ready_or_block(queue, {record})
     end
@@ -78,6 +88,7 @@ local function delete_entry(queue, location)
     call('HDEL', queue .. ':delivery', delivery_fields(location))
 end
 
+-- Deletes the record of a done or dead job, and its index entries.
 local function delete_finished_record(queue, id)
     call('ZREM', queue .. ':expiry', id)
     if call('ZREM', queue .. ':done', id) == 0 then
@@ -111,7 +122,8 @@ local function delete_finished_job(queue, id)
     end
 end
 
--- Lets the limits and the flow of a job learn that it is gone (includes/journal.lua).
+-- Writes a deletion to the journal. `job` is an element of delete_jobs()'s list, and job.job is the
+-- encoded job. A done job needs no event, because its end was reported when it completed.
 local function journal_deletion(queue, job)
     if job.state == JOBQ_DEAD then
         journal_change(queue, job.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
@@ -133,6 +145,8 @@ local function delete_jobs(queue, jobs)
     for i, job in ipairs(jobs) do
         ids[i] = job.id
         journal_deletion(queue, job)
+        -- Blocked jobs, and entries that may have data under their location, are deleted one by
+        -- one. All others are deleted in bulk below.
         if job.state == JOBQ_BLOCKED then
             delete_waiting_record(queue, job.id, job)
         elseif job.location and has_delivery_data then

@@ -7,9 +7,11 @@
 --              'r' .. job id    the result
 --   :delivery  location         the cancel request of a reserved job, or 0 if it was withdrawn
 --              'p' .. location  the progress of a reserved job
---              's' .. location  set once an admitted job has started (JOBQ_ADMISSION_STARTED)
+--              's' .. location  set once a job that counts against a limit has started
 --
--- A location is "priority:entry id", the position of a job in the queue's streams.
+-- A location is "priority:entry id", the position of a job in the queue's streams. The history
+-- lists a job's past attempts. The admission flags (JOBQ_ADMISSION_*) in a job's metadata say how
+-- it counts against concurrency and rate limits, and are 0 if it does not.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -31,7 +33,8 @@ local function delivery_fields(location)
     return location, PROGRESS_PREFIX .. location, STARTED_PREFIX .. location
 end
 
--- The history is a sequence of entries, each preceded by its 4-byte length. `history` may be false.
+-- Returns `history` (false: none yet) with an entry appended, dropping the oldest if it is full. A
+-- history is a sequence of entries, each preceded by its 4-byte length.
 local function with_history_entry(history, entry)
     if not history then
         return struct.pack('<I4', #entry) .. entry
@@ -52,8 +55,8 @@ local function append_history(queue, id, entry)
     call('HSET', queue .. ':detail', HISTORY_PREFIX .. id, with_history_entry(history, entry))
 end
 
--- Returns the job's cancel request: 0 (none), 1 (soft) or 2 (hard: the handler is interrupted). It
--- is in :delivery, or else in the flags of the metadata if it was made during an earlier delivery.
+-- Returns the job's cancel request: 0 (none), 1 (ask the handler to stop) or 2 (interrupt it). It
+-- is in :delivery, or else in the metadata if it was made before the job got this stream entry.
 local function cancel_request(queue, location, encoded_meta)
     return tonumber(call('HGET', queue .. ':delivery', location) or cancel_of(encoded_meta))
 end

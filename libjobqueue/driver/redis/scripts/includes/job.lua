@@ -1,12 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads encoded jobs, which job.c writes. A job starts with these little-endian integers:
+-- Reads encoded jobs, the binary strings that job.c writes, and makes changed copies of them. A job
+-- starts with these little-endian integers:
 --
 --   format (1 byte, always 1), flags (1), id length (1), name length (1), unique key length (2),
 --   version (4), header length (4), group length (1)
 --
--- The id, name, unique key, group, deduplication window, header and body follow. The window (8
--- bytes) is present only with the flag RDS_DEDUP.
+-- The id, name, unique key, group, deduplication window, header and body follow. The group is a
+-- name, such as a customer, that jobs share for limits. The window (8 bytes, present only with the
+-- flag RDS_DEDUP) is how long the id stays in use after the job ends. The header (the job's
+-- options) and the body (its payload) are opaque here.
+--
+-- A string that does not have this format, such as one written by another program, is a malformed
+-- job.
 
 --- @include "includes/base"
 
@@ -30,7 +36,8 @@ local function field_ends(job)
     end
 end
 
--- Returns a job's id and its unique key (or nil). A malformed job's id is built from its position.
+-- Returns a job's id and its unique key (or nil). `priority` and `entry_id` name its stream entry.
+-- They are needed only for a malformed job, whose id is built from them.
 local function id_and_key(job, priority, entry_id)
     local id_end, name_end, key_end = field_ends(job)
     if not id_end then
@@ -58,7 +65,7 @@ local function has_custom_id(job)
     return has_flag(flags_of(job), RDS_CUSTOM_ID)
 end
 
--- Whether the end of the job is reported in the queue's journal.
+-- Whether the job's end is written to the queue's event log, as a chain or batch requires.
 local function is_journaled(job)
     return has_flag(flags_of(job) or 0, RDS_JOURNALED) and field_ends(job) ~= nil
 end
@@ -84,6 +91,7 @@ local function with_group(job, id, group)
             id .. name .. job
     end
     local _, _, key_end, group_end = field_ends(job)
+    -- The group length is the last byte of the prefix.
     local prefix = with_job_flag(job:sub(1, RDS_JOB_PREFIX_SIZE - 1), RDS_GROUP, true) ..
         string.char(#group)
     return prefix .. job:sub(RDS_JOB_PREFIX_SIZE + 1, key_end) .. group .. job:sub(group_end + 1)

@@ -2,25 +2,26 @@
 --
 -- Builds the job descriptions that list.c decodes. A job info is a list:
 --
---    1  cursor                        11  reason of death
---    2  state                         12  a record's time (records.lua)
+--    1  paging cursor                  11  reason of death
+--    2  state                         12  time of death or expiry, or a marker (records.lua)
 --    3  queue name                    13  the encoded job
 --    4  job id                        14  rescue counters
 --    5  priority                      15  last error
 --    6  entry id ('' for a record)    16  history
---    7  delivery count                17  cancel request (1 soft, 2 hard)
+--    7  delivery count                17  cancel request (JOBQ_CANCEL_*)
 --    8  worker                        18  end of the retention (0: unlimited)
 --    9  expiry of its lease           19  progress or result
---   10  encoded metadata              20  JOBQ_UNIQUE_*
---                                     21  awaited key, if the job has attachments
+--   10  encoded metadata              20  whether it owns or awaits its unique key (JOBQ_UNIQUE_*)
+--                                     21  key of the attachment that it waits for
 --                                     22  size of the body if it is omitted as large, or 0
 --
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
--- stream entries. The rescue counters are the counters that were updated when the job's lease
--- expired (see metadata.lua).
+-- stream entries. The rescue counters are newer crash and stall counts than those in the metadata,
+-- stored when a worker's lease expired. Attachments are values stored with a job, such as signals.
 --
--- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `form`
--- (RDS_FORM_*).
+-- The parameter `source` has the fields `queue` (the start of its key names), `name` (of the
+-- queue), `now` and `form`. The form is RDS_FORM_WHOLE, RDS_FORM_WITHOUT_LARGE (omit large bodies
+-- and results) or RDS_FORM_KEYS_ONLY (omit the header, body, error, history and result).
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -57,7 +58,7 @@ local function visible_part(source, job)
     return job
 end
 
--- A one-byte prefix distinguishes an empty value from an absent one.
+-- Encodes an optional string as '=' and the value, or as '' if it is absent.
 local function optional(value)
     return value and '=' .. value or ''
 end
@@ -69,7 +70,7 @@ local function read_details(source, id)
     end
 end
 
-local function role_for_key(source, id, job)
+local function unique_key_role(source, id, job)
     local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
     if key and call('HGET', source.queue .. ':unique', key) == id then
         return JOBQ_UNIQUE_OWNER
@@ -79,19 +80,21 @@ local function role_for_key(source, id, job)
     return JOBQ_UNIQUE_NONE
 end
 
+-- Returns field 21. It is absent if the job has no attachments, and empty if it waits for none.
 local function read_awaited(source, id)
     return optional(queue_has_attachments(source.queue) and
         call('HGET', attachments_key(source.queue, id), AWAITED_FIELD))
 end
 
 -- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
+-- `consumer` (nil if it was never delivered) and the delivery `count` are as XPENDING reports them.
 local function entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
     local queue, id = source.queue, id_and_key(job, priority, entry_id)
     local last_error, history, result = read_details(source, id)
-    local request, progress, rescue_counters
+    local cancel, progress, rescue_counters
     if consumer then -- only an entry that was delivered has these
         local location = priority .. ':' .. entry_id
-        request, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
+        cancel, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
         rescue_counters = call('HGET', queue .. ':rescued', location)
         encoded_meta = current_meta(queue, location, encoded_meta)
     end
@@ -107,10 +110,10 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
         visible_part(source, job),
         rescue_counters or '',
         optional(last_error), history or '',
-        request or '',
+        cancel or '',
         0, -- no retention
         optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
-        role_for_key(source, id, job), read_awaited(source, id), omitted_bytes(source, job),
+        unique_key_role(source, id, job), read_awaited(source, id), omitted_bytes(source, job),
     }
 end
 
@@ -133,7 +136,7 @@ local function record_info(source, cursor, id, record)
         optional(last_error), history or '',
         '', -- a cancel request is in the metadata
         expires_at, optional(result),
-        role_for_key(source, id, record.job), read_awaited(source, id),
+        unique_key_role(source, id, record.job), read_awaited(source, id),
         omitted_bytes(source, record.job),
     }
 end

@@ -1,15 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes a queue's journal, a log of what has happened to jobs. It is read in rounds by the
+-- Writes a queue's journal, a log of what has happened to jobs. It is read and emptied by the
 -- coordinator (the code in each worker that applies limits, fires schedules and advances flows);
 -- see doc/internals/coordination.md. A job that waits for a limit is blocked. The coordinator
 -- admits it (makes it ready), and the job's admission flags then record that it counts against the
 -- limit. The kinds of entry are:
 --
 --   arrival    jobs of a group have become blocked
---   change     a job's admission flags have changed, or a job with RDS_JOURNALED has had an event
+--   change     a job's admission flags have changed, or a journaled job has had an event
 --   shortfall  a group had fewer blocked jobs than the coordinator wanted to admit
 --   message    data for the coordinator, which the driver does not interpret
+--
+-- A group is a name, such as a customer, that jobs share for limits. A journaled job is one whose
+-- events (JOBQ_JOB_EVENT_*, such as done or dead) a chain or batch needs to know.
 --
 -- Arrivals are merged per group: the hash :arrival_counts has their numbers, and the sorted set
 -- :arrivals orders the groups by name. All other entries are in the stream :journal.
@@ -25,12 +28,15 @@
 --- @include "includes/job"
 --- @include "includes/notify"
 
+-- The format of an entry up to its count; a mark of 0 (only a shortfall has another); a length of
+-- -1.
 local ENTRY_PREFIX, NO_MARK, ABSENT = '<BBBBBi4', '\0\0\0\0\0\0\0\0', '\255\255\255\255'
 
--- One worker handles all entries of a script in one round, so only the first entry wakes a worker.
+-- One worker processes all entries that a script writes, so only the first entry wakes a worker.
 local needs_no_wakeup = {} -- by queue
 
--- For scripts whose caller runs the next round itself, or that wake a worker themselves.
+-- Stops this script's entries from waking a worker. Use it if the caller will process the journal
+-- itself, or if the script wakes a worker anyway.
 local function skip_journal_wakeup(queue)
     needs_no_wakeup[queue] = true
 end
@@ -75,8 +81,8 @@ local function journal_change(queue, job, old_admission, new_admission, event, r
         with_length(header) .. with_length(data))
 end
 
--- `mark` is a number that the coordinator gave with its request. It is a string of 8 bytes, because
--- a Lua number cannot hold 64 bits.
+-- Reports that `count` of the jobs to admit did not exist. `mark` is an opaque number from the
+-- coordinator's request. It is a string of 8 bytes, because a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
     append_to_journal(queue,
         struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, 0, 0, 0, count) ..

@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads and writes the leases in a queue. The sorted set :workers holds their expiry times, and
--- the hash :worker:ID holds a worker's lease length and running jobs.
+-- Reads and writes the leases in a queue, and computes when the queue next needs maintenance. A
+-- worker has one lease for all its reserved jobs in the queue, and must renew it to keep them. The
+-- sorted set :workers holds the expiry times, and the hash :worker:ID holds a worker's lease length
+-- and running jobs.
 
 --- @include "includes/base"
 --- @include "includes/sorted_sets"
@@ -24,10 +26,10 @@ local function store_lease(queue, worker, now, expires_at, lease_ms, ...)
     call('ZADD', queue .. ':workers', expires_at, worker)
     call('HSETNX', key, 'started', now)
     call('HSET', key, 'lease', lease_ms, ...)
-    call('PERSIST', key)
+    call('PERSIST', key) -- rescue.lua may have set an expiry
 end
 
--- Returns when the first job of a queue becomes due or expires, or NEVER.
+-- Returns when a delayed job next becomes due or a finished job's retention ends, or NEVER.
 local function next_job_time(queue)
     return math.min(lowest_score(queue .. ':delayed') or NEVER,
         lowest_score(queue .. ':expiry') or NEVER)
@@ -41,8 +43,8 @@ local function next_rescue_time(queue, server_started_at, own_worker)
     return other and rescue_time(queue, other, server_started_at) or NEVER
 end
 
--- Returns the earliest time at which a job in KEYS[first..last] becomes due or expires, or 0. If
--- the server's start time is given, the leases count too.
+-- Returns the earliest next_job_time() of the queues KEYS[first..last], or 0 for never. Unless
+-- `server_started_at` is false, their next_rescue_time() counts too.
 local function next_due_time(first, last, server_started_at)
     local earliest = NEVER
     for i = first, last do

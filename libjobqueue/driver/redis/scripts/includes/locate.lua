@@ -24,9 +24,9 @@ local function locate(queue, id)
         priority .. ':' .. entry_id
 end
 
--- A job whose retention has ended is deleted here, so that its id can be reused without waiting
--- for maintenance.
-local function is_id_in_use(queue, id)
+-- Deletes the job if its retention has ended, and returns whether it still exists. An id can thus
+-- be reused without waiting for maintenance.
+local function exists_after_expiring(queue, id)
     if not locate(queue, id) then
         return false
     end

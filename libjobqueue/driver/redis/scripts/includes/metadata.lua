@@ -5,7 +5,7 @@
 --
 --   has_detail       flag: the job has an error, history or result (includes/detail.lua)
 --   cancel request   flag: JOBQ_CANCEL_*
---   admission        flags: JOBQ_ADMISSION_*, set once the job's limits have allowed it to run
+--   admission        flags: JOBQ_ADMISSION_*, how the job counts against the queue's limits
 --   deliveries       how often the job was reserved
 --   fence            the same, but never reset; a fencing token
 --   enqueued_at      when it was pushed
@@ -18,12 +18,18 @@
 --                    worker needs this, because it may read a stream entry without a script.
 --
 -- A stall is a delivery whose lease expired before the job started. A snooze is a postponement
--- because the worker had no handler for the job.
+-- because the worker had no handler for the job. A release is a handler's request to run again
+-- later. A suspension is a run that ended to wait for a time, a signal or child jobs. Attachments
+-- are values stored with a job, such as those signals.
+--
+-- Lua 5.1 has no bitwise operators, so the flag byte is computed as has_detail + cancel request *
+-- RDS_META_CANCEL_UNIT + admission * RDS_META_ADMISSION_UNIT.
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
 --- @include "includes/base"
 
+-- The flag byte and the six integers before the counters.
 local META_PREFIX, META_PREFIX_SIZE = '<Bi8i8i8i8i8i8', 49
 local ZERO_COUNTERS = string.rep('\0', RDS_META_SIZE - META_PREFIX_SIZE - 1)
 
@@ -35,7 +41,9 @@ local function new_meta(enqueued_at, available_at, sequence)
     }
 end
 
--- For a job in a stream, pass its entry id and the number of deliveries that Redis has counted.
+-- Returns the metadata as a table, without the cancel request and the admission flags; cancel_of()
+-- and admission_of() read those. For a job in a stream, pass its entry id and the number of
+-- deliveries that Redis has counted.
 local function decode_meta(encoded, entry_id, delivery_count)
     local count = delivery_count or 0
     if encoded == '' then
@@ -56,8 +64,8 @@ local function decode_meta(encoded, entry_id, delivery_count)
     }
 end
 
--- `cancel` is an optional cancel request to store with the job: 1 soft, 2 hard. The admission flags
--- of the result are 0.
+-- Encodes a table from decode_meta() or new_meta(), with an optional cancel request
+-- (JOBQ_CANCEL_*). The admission flags of the result are 0; with_admission() sets them.
 local function encode_meta(meta, cancel)
     local flags = (meta.has_detail and RDS_META_HAS_DETAIL or 0) +
         RDS_META_CANCEL_UNIT * (cancel or JOBQ_CANCEL_NONE)
@@ -99,12 +107,12 @@ local function reset_attempts(meta, now, available_at)
     meta.deadline_base, meta.available_at = now, available_at
 end
 
--- A job that is rescued from an expired lease keeps its stream entry, which cannot be changed. Its
--- new crash and stall counts are stored in :rescued, and are merged into the metadata when the job
--- leaves the stream.
+-- Overwrites the crash and stall counts in `meta` with a value of the hash :rescued (8 bytes each).
+-- They are stored there when a lease expires, because the job keeps its stream entry, which cannot
+-- be changed.
 local function merge_rescue_counters(meta, rescue_counters)
     local crashes, stalls = rescue_counters:sub(1, 8), rescue_counters:sub(9)
     local failures, _, releases, _, rest_start = struct.unpack('c8c8c8c8', meta.counters)
     meta.counters = failures .. crashes .. releases .. stalls .. meta.counters:sub(rest_start)
-    meta.has_detail = true
+    meta.has_detail = true -- rescue.lua may have added to the job's history
 end

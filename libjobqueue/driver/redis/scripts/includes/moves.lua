@@ -1,9 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves waiting jobs between lanes, for kv_commit.lua. A lane is a list of blocked jobs that wait
--- for the same limits, and is stored as their group (includes/blocked.lua). The caller has read the
--- jobs with peek.lua, so a job that has changed since is skipped. A ready job becomes blocked
--- again.
+-- Moves waiting jobs between lanes, for kv_commit.lua. A lane is an ordered list of blocked jobs
+-- that wait for the same concurrency or rate limits. A job stores the name of its lane as its group
+-- (includes/blocked.lua). A job that those limits had already admitted (made ready) becomes blocked
+-- again. Its admission flags say how it counts against the limits.
+--
+-- The caller has read the jobs with peek.lua, and a job that has changed since is skipped. Each
+-- move is reported in the journal, the queue's event log, as an arrival in the new lane.
 --
 -- A move (jobq_move in driver/interface.h) has these arguments:
 --
@@ -24,14 +27,17 @@
 -- Applies the moves in ARGV[first..last]. The helpers are nested, so that a commit without moves
 -- does not create them.
 local function move_jobs(queue, first, last)
-    local old_members, members, fields, arrivals = {}, {}, {}, {}
+    -- The writes are collected: members to remove from and add to the index :blocked, ids and
+    -- records for the hash :jobs, and the number of jobs that arrive in each lane.
+    local old_members, new_members, ids_and_records, arrivals = {}, {}, {}, {}
 
     local function is_as_peeked(job, encoded_meta, lane, time)
         return group_of(job) == lane and encoded_meta ~= '' and
             available_time_of(encoded_meta) == time
     end
 
-    -- These remove a job from its position and return its record, or nil if it has changed.
+    -- Returns a blocked job's record and notes its index member for removal, or nil if it has
+    -- changed.
     local function take_blocked(id, lane, time)
         local record = read_record(queue, id)
         if record and record.state == JOBQ_BLOCKED and
@@ -41,6 +47,7 @@ local function move_jobs(queue, first, last)
         end
     end
 
+    -- Deletes a ready job's stream entry and returns the job as a record, or nil if it has changed.
     local function take_ready(id, lane, time)
         local location = call('HGET', queue .. ':ids', id)
         if not location then
@@ -58,6 +65,7 @@ local function move_jobs(queue, first, last)
 
         -- Keep what earlier deliveries have stored under the location of the entry.
         local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+        -- Attachments (saved step results and signals) are looked up only if it was ever delivered.
         meta.has_attachments = meta.fence > 0 and job_has_attachments(queue, id)
         local cancel = cancel_request(queue, location, encoded_meta)
         local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
@@ -82,17 +90,17 @@ local function move_jobs(queue, first, last)
             record.job = with_group(record.job, id, lane)
             record.meta =
                 with_admission(with_available_time(record.meta, tonumber(time)), tonumber(flags))
-            record.time = goes_first == '1' and GOES_FIRST or 0
-            append_pair(fields, id, encode_record(record.meta, record.priority, JOBQ_BLOCKED, 0,
-                record.time, record.job))
-            append_pair(members, '0', blocked_member(id, record))
+            record.time = goes_first == '1' and GOES_FIRST or 0 -- a marker, not a time
+            append_pair(ids_and_records, id, encode_record(record.meta, record.priority,
+                JOBQ_BLOCKED, 0, record.time, record.job))
+            append_pair(new_members, '0', blocked_member(id, record))
             arrivals[lane] = (arrivals[lane] or 0) + 1
         end
     end
 
     call_in_chunks('ZREM', queue .. ':blocked', old_members)
-    call_in_chunks('ZADD', queue .. ':blocked', members)
-    call_in_chunks('HSET', queue .. ':jobs', fields)
+    call_in_chunks('ZADD', queue .. ':blocked', new_members)
+    call_in_chunks('HSET', queue .. ':jobs', ids_and_records)
     for lane, count in pairs(arrivals) do
         journal_arrival(queue, lane, count)
     end

@@ -4,7 +4,7 @@
 --
 --   1  "{prefix:queue}", the start of the queue's key names
 --   2  priority; for an item that may replace the owner of its unique key, followed by "r" and
---      the maximum wait in milliseconds (0: unlimited)
+--      how many milliseconds after its first push that job must be due at the latest (0: no limit)
 --   3  job id
 --   4  due time (0: use the delay)
 --   5  delay in milliseconds
@@ -20,6 +20,8 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
+-- Decodes the item that starts at ARGV[first_arg]. `unique_key` is false if it has none, and
+-- `max_wait` is false unless it may replace another job.
 local function read_item(first_arg)
     local queue, priority, id, due_at, delay, unique_key, job =
         unpack(ARGV, first_arg, first_arg + RDS_ITEM_ARGS - 1)
@@ -35,34 +37,41 @@ local function requested_due_time(item, now)
     return item.due_at > 0 and item.due_at or now + item.delay
 end
 
+-- Whether a job in any queue has the item's id. Only an id that the application chose can collide.
+-- A job with that id whose retention has ended is deleted, and does not count.
 local function has_duplicate_id(item)
     if not has_custom_id(item.job) then
         return false
     end
     if not IS_CLUSTER then -- on a Cluster the client has checked the other queues
         for name in candidate_queues(item.id) do
-            if is_id_in_use(queue_key(name), item.id) then
+            if exists_after_expiring(queue_key(name), item.id) then
                 return true
             end
         end
     end
-    return is_id_in_use(item.queue, item.id)
+    return exists_after_expiring(item.queue, item.id)
 end
 
--- Whether the item's queue has room for another job. Also creates the item's stream.
-local capacities = {}
-local function has_capacity(item)
+local capacities = {} -- by queue; 0 means unlimited
+
+-- Creates the item's stream if necessary, and returns whether its queue has room for another job.
+local function ensure_stream_and_check_room(item)
     local queue = item.queue
     ensure_stream(queue, item.priority)
     capacities[queue] = capacities[queue] or tonumber(call('GET', queue .. ':capacity')) or 0
     return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 
+-- Returns the metadata of a new job. Only a job with a group needs a sequence number, which keeps
+-- the group in push order.
 local function encode_new_meta(item, now, due_at)
     return encode_meta(new_meta(now, due_at, group_of(item.job) and next_sequence(item.queue)))
 end
 
--- The stream of the item's priority must exist.
+-- Stores an item without any checks. The job becomes delayed if it is not due, blocked if it has a
+-- group (such as a customer) whose limits it must wait for, and otherwise ready. The stream of the
+-- item's priority must exist.
 local function store_item(item)
     local queue, id = item.queue, item.id
     local has_due_time = item.due_at > 0 or item.delay > 0 -- otherwise the clock is not needed
@@ -74,10 +83,10 @@ local function store_item(item)
         item.meta = encode_new_meta(item, current_time(), current_time())
         block_jobs(queue, {item})
     else
-        promote_earlier_jobs(queue)
+        promote_earlier_jobs(queue) -- delayed jobs that are already due go first
         call('HSET', queue .. ':ids', id, append_entry(queue, item.priority, item.job))
     end
-    add_route(queue, id)
+    add_route(queue, id) -- lets clients find the queue from the id
     if item.unique_key then
         call('HSET', queue .. ':unique', item.unique_key, id)
     end

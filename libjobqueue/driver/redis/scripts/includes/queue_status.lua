@@ -8,19 +8,20 @@
 -- The hash :coordinator has these fields, each of which may be missing:
 --
 --   claim, claimed_until  the token of the process that runs a round, and when its claim expires
---   wake_at, flags        as stored by the last round
---   sequence              see includes/blocked.lua
+--   wake_at, flags        the wake-up time (0: none) and JOBQ_QUEUE_* flags from the last round
+--   sequence              a counter that orders jobs that wait for a limit (includes/blocked.lua)
 --
 -- A token has 63 bits, which a Lua number cannot hold. It must stay a string.
 
 --- @include "includes/base"
 
--- A queue that has none of these keys has only had plain jobs.
+-- Returns the keys that can make a round due. :arrivals is the part of the journal that lists the
+-- groups in which jobs have newly begun to wait for a limit.
 local function coordinator_keys(queue)
     return queue .. ':coordinator', queue .. ':journal', queue .. ':arrivals'
 end
 
--- Returns the fields of jobq_queue_status: the flags, the due time and the end of the claim.
+-- Returns the flags, when the next round is due (0: never), and when the claim ends (0: unclaimed).
 local function queue_status(queue, now)
     local key, journal, arrivals = coordinator_keys(queue)
     if call('EXISTS', key, journal, arrivals) == 0 then
@@ -40,7 +41,7 @@ end
 -- Returns when an idle worker could next run a round. The time may be in the past, or NEVER.
 local function next_round_time(queue, now)
     local flags, due_at, claimed_until = queue_status(queue, now)
-    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then
+    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then -- a round would let waiting jobs run
         due_at = now
     end
     return due_at > 0 and math.max(due_at, claimed_until) or NEVER

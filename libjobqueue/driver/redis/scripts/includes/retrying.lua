@@ -11,8 +11,12 @@
 --- @include "includes/base"
 --- @include "includes/detail"
 
--- Returns the job's score, or a false value if it is not retrying. A job that is suspended with an
--- error is waiting to retry one of its steps, and counts only until that delay ends.
+-- Returns until when a job counts as retrying, or a false value if it does not.
+--
+-- After a failure or crash there is no end time (NEVER). A multi-step job can also retry a single
+-- step, which counts as a suspension instead of a failure. Such a job is recognised by having been
+-- suspended, never released by its handler, and delayed with a stored error. It counts until that
+-- delay ends.
 local function retrying_until(queue, id, meta)
     local failures, crashes, releases, _, _, _, _, suspensions =
         struct.unpack('<i8i8i8i8i8i8i8i8', meta.counters)
@@ -23,16 +27,17 @@ local function retrying_until(queue, id, meta)
     end
 end
 
--- Call this when jobs that have run begin to wait or stop being delayed, after their errors and
--- awaited keys have been stored. `jobs` maps their ids to decoded metadata.
+-- Adds jobs to :retrying or removes them, according to their counters. `jobs` maps ids to decoded
+-- metadata. Call this when jobs that have run begin to wait or stop being delayed. It reads their
+-- errors and what they wait for, so store those first.
 local function update_retrying(queue, jobs)
     local attachment_keys, added, removed = {}, {}, {}
     for id in pairs(jobs) do
         table.insert(attachment_keys, attachments_key(queue, id))
     end
 
-    -- A job that awaits an attachment, such as a signal, is not retrying. Few jobs have
-    -- attachments, so one command checks for all.
+    -- A job that waits for an attachment (a value stored with it, such as a signal) is not
+    -- retrying. Few jobs have attachments, so one command checks for all.
     local may_await = #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0
     for id, meta in pairs(jobs) do
         local score = retrying_until(queue, id, meta)

@@ -10,8 +10,10 @@
 -- the push that registered it can finish.
 local FIRST_CHECK_DELAY_MS = 600000
 
--- These two functions convert between a queue's name and its base key, "{prefix:name}". A name that
--- starts with byte 1 is the internal queue for failure callbacks. They must match keys.c.
+-- These two functions convert between a queue's name and its base key, "{prefix:name}", in which
+-- the characters %{}: are percent-encoded. The name "\1mail" stands for the internal queue that
+-- runs the failure callbacks of "mail", and has the key "{prefix:mail}:hooks". Both must match
+-- keys.c.
 local function queue_key(name)
     local internal, plain = name:match('^(\1?)(.*)$')
     plain = plain:gsub('[%%{}:]', function(char) return string.format('%%%02X', char:byte()) end)
@@ -34,6 +36,8 @@ local function queue_tag(name)
     return string.format('%04x', hash)
 end
 
+-- Returns the tag in an id, or false if the id does not have the length of a generated one (a
+-- UUID).
 local function id_tag(id)
     return #id == 36 and id:sub(25, 28) -- positions as in driver/queue_tag.h
 end
@@ -67,7 +71,10 @@ end
 
 -- The remaining functions update store-wide keys from a queue's script. On a Cluster those keys
 -- are in another hash slot, and the client updates them instead.
+
 local name_of_queue, tag_of_queue = {}, {} -- computed once per script, not per job
+
+-- Stores a route for a job, unless the tag in its id already leads to the queue.
 local function add_route(queue, id)
     if IS_CLUSTER then
         return
@@ -86,6 +93,7 @@ local function remove_routes(...)
     end
 end
 
+-- Makes the queue due for maintenance at `time`, unless it is due earlier.
 local function schedule_maintenance(queue, time)
     if not IS_CLUSTER then
         call('ZADD', PREFIX .. ':due', 'LT', time, queue_name(queue))

@@ -3,6 +3,9 @@
 -- Stores a job in a given state. `encoded_meta` and `job` are in their stored formats. Ready jobs
 -- are appended to a stream; delayed, blocked, done and dead jobs are records in the hash :jobs. A
 -- location is "priority:entry id", the position of a job in the queue's streams.
+--
+-- A job that has a group, such as a customer, does not become ready directly. It is blocked until
+-- the group's concurrency and rate limits allow it to run (includes/blocked.lua).
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -13,8 +16,9 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Also adds the queue to the store-wide list of queues. On a Cluster the client has done that.
-local function store_priorities(queue, digits)
+-- Stores which streams a queue has, one digit each, and adds the queue to the store-wide list of
+-- queues. On a Cluster the client has done the latter.
+local function register_with_priorities(queue, digits)
     call('SET', queue .. ':priorities', digits)
     if not IS_CLUSTER then
         register_queue(queue_name(queue))
@@ -33,7 +37,7 @@ local function ensure_stream(queue, priority)
     local digits = call('GET', queue .. ':priorities') or ''
     if not digits:find(digit_of(priority), 1, true) then
         try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
-        store_priorities(queue, digits .. digit_of(priority))
+        register_with_priorities(queue, digits .. digit_of(priority))
     end
 end
 
@@ -41,15 +45,14 @@ end
 local function append_entry(queue, priority, job, ...)
     local entry_id = call('XADD', queue .. ':p' .. priority, '*', 'j', job, ...)
     if #job > RDS_LARGE_JOB_SIZE then
-        call('SET', queue .. ':has_large_jobs', 1)
+        call('SET', queue .. ':has_large_jobs', 1) -- workers then read fewer jobs at a time
     end
     wake_worker(queue, 'ready')
     return priority .. ':' .. entry_id
 end
 
--- Makes up to 1000 jobs ready. Those that have a group become blocked instead: they wait until the
--- coordinator admits them. Each job is a table with the fields `id`, `priority`, `meta` (encoded)
--- and `job`.
+-- Makes up to 1000 jobs ready, or blocked if they have a group. Each job is a table with the fields
+-- `id`, `priority`, `meta` (encoded) and `job`.
 local function make_ready_or_block(queue, records)
     local ids_and_locations, grouped = {}, {}
     for _, record in ipairs(records) do
@@ -95,8 +98,9 @@ end
 
 local has_promoted = {} -- by queue
 
--- Call this before a job becomes ready. A stream can only be appended to, so the jobs that came due
--- earlier must enter it first. The limit keeps a script from blocking the server for long.
+-- Makes the delayed jobs that are due ready, once per script. Call this before another job becomes
+-- ready: a stream can only be appended to, so the jobs that came due earlier must enter it first.
+-- The limit keeps a script from blocking the server for long.
 local function promote_earlier_jobs(queue)
     if has_promoted[queue] then
         return
@@ -115,7 +119,8 @@ local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
 end
 
 -- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
--- each key with one command. A job may be in a batch only once.
+-- each key with one command. A job may be in a batch only once. `fields` has the HSET arguments for
+-- :jobs, and the last five lists have the ZADD arguments for the sorted sets of those names.
 local function new_record_batch()
     return {
         ids = {}, finished_ids = {}, fields = {},
@@ -123,13 +128,14 @@ local function new_record_batch()
     }
 end
 
+-- `...` are the arguments of encode_record(): metadata, priority, state, reason, time and job.
 local function add_record(batch, id, ...)
     batch.ids[#batch.ids + 1] = id
     append_pair(batch.fields, id, encode_record(...))
 end
 
--- Adds a job to the arguments of a ZADD, and keeps the lowest score in `members.lowest`. Formatting
--- a number is slow, and consecutive jobs usually have the same time.
+-- Adds a job to the arguments of a ZADD, and keeps the lowest score in `members.lowest`. The last
+-- formatted score is cached, because formatting is slow and consecutive jobs usually share a time.
 local function add_member(members, time, id)
     if time ~= members.last_time then
         members.last_time, members.last_score = time, string.format('%.0f', time)
@@ -160,8 +166,9 @@ local function add_dead(batch, id, priority, encoded_meta, job, reason, now, ret
     end
 end
 
--- Call this before adding a job to :delayed. No job is due before the time in :next_due, which a
--- push can read without an additional command.
+-- If `due_at` is earlier than all delayed jobs, tells those who wait for the first one: pushes
+-- (which read :next_due), maintenance and an idle worker. Call this before adding the job to
+-- :delayed.
 local function announce_due_time(queue, due_at)
     if due_at < (lowest_score(queue .. ':delayed') or NEVER) then
         call('SET', queue .. ':next_due', due_at)
@@ -182,7 +189,9 @@ local function store_records(queue, batch)
     for _, index in ipairs({'dead', 'cancelled'}) do
         call_in_chunks('ZADD', queue .. ':' .. index, batch[index])
         for i = 2, #batch[index], 2 do
-            add_route(queue, batch[index][i]) -- a job that another program wrote has no route yet
+            -- Let clients find the dead job by its id, even if another program wrote it. The ids
+            -- are at the even positions of the list.
+            add_route(queue, batch[index][i])
         end
     end
     if batch.expiry.lowest then
@@ -192,6 +201,7 @@ local function store_records(queue, batch)
     end
 end
 
+-- Stores one record, which the caller must then index. `...` are the arguments of encode_record().
 local function store_record(queue, id, ...)
     call('HSET', queue .. ':jobs', id, encode_record(...))
     call('HDEL', queue .. ':ids', id)

@@ -18,14 +18,14 @@
 
 local GROUP, REQUEUED, RESCUED = 'workers', 'requeued', 'rescued'
 
--- Runs a command and returns the error if the stream or group is missing, or the group already
--- exists. Any other error aborts the script, so that a missing privilege is not mistaken for an
--- empty stream.
+-- Like call(), but returns {err = message} if the stream or consumer group is missing, or the group
+-- already exists. Callers can treat that table as an empty list. Any other error aborts the script,
+-- so that a missing privilege is not mistaken for an empty stream.
 local function try_call(...)
     local reply = protected_call(...)
     local err = reply.err
     if err and not (err:find('NOGROUP') or err:find('BUSYGROUP') or err:find('no such key')) then
-        return call(...)
+        return call(...) -- fails again, and raises the error
     end
     return reply
 end
@@ -41,10 +41,11 @@ end
 
 -- Returns the priority and the entry id in a location, which has the form "priority:entry id".
 local function split_location(location)
-    local colon = location:find(':', 1, true) or 2
+    local colon = location:find(':', 1, true) or 2 -- a corrupt location must not abort the script
     return location:sub(1, colon - 1), location:sub(colon + 1)
 end
 
+-- Whether entry id `a` is lower than `b`. An entry id is "milliseconds-sequence".
 local function entry_precedes(a, b)
     local a_ms, b_ms = tonumber(a:match('^%d+')), tonumber(b:match('^%d+'))
     return a_ms < b_ms or (a_ms == b_ms and tonumber(a:match('%d+$')) < tonumber(b:match('%d+$')))
@@ -78,7 +79,7 @@ local function read_pending(stream, entry_id)
     return pending[2], pending[4] or 0
 end
 
--- Returns the job of an entry, or nil unless the given delivery of it is the current one.
+-- Returns the job of an entry if `consumer` still holds it with that delivery count, otherwise nil.
 local function read_reserved(stream, entry_id, consumer, delivery_count)
     local current_consumer, current_count = read_pending(stream, entry_id)
     if current_consumer == consumer and current_count == delivery_count then
@@ -116,7 +117,8 @@ local function entries_after(stream, entry_id, count)
     return call('XRANGE', stream, '(' .. entry_id, '+', 'COUNT', count)
 end
 
--- Streams with a higher result are served first: 19, 9, 18, 8 and so on.
+-- Returns a sort key for a stream number. The stream with the higher key is served first, which
+-- gives the order :p19, :p9, :p18, :p8 and so on.
 local function precedence(priority)
     return 2 * (priority % RDS_PRIORITIES) + math.floor(priority / RDS_PRIORITIES)
 end
@@ -143,6 +145,7 @@ local function decode_priorities(digits)
     return list
 end
 
+-- Returns the numbers of a queue's streams, in the order in which they are served.
 local function priorities(queue)
     return decode_priorities(call('GET', queue .. ':priorities') or '')
 end
@@ -159,7 +162,8 @@ local function has_ready_jobs(queue)
     return false
 end
 
--- Returns the number of jobs that count towards the queue's capacity.
+-- Returns the number of jobs that count towards the queue's capacity. Done and cancelled jobs do
+-- not.
 local function queue_size(queue)
     local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':blocked') +
         call('ZCARD', queue .. ':dead')
