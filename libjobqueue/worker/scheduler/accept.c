@@ -2,13 +2,16 @@
  *
  * Decides what becomes of each job that the worker has just fetched. exchange.c calls
  * jobq__accept_job, which enters the job in the table of in-flight jobs, finds its handler and
- * computes its policy (its effective options). The job then waits to be run, unless decide_start
- * ends it, for example because it has expired or has no handler. Its `disposition` then says what
+ * computes its policy (its effective options). The job then waits to be run, or is ended at once,
+ * for example because it has expired or has no handler. The `disposition` of an ended job says what
  * to write to the store.
  *
- * A "hook" job runs the `failed` callback of a dead job. A "rescued" job was requeued because its
- * worker died. A policy is "unresolved" until the application's resolver callback has supplied the
- * job's handler (resolve.h).
+ * Terms:
+ * - A job's `record` is what the store returned. Its `delivery` is a summary in shared memory.
+ * - A "hook" job runs the `failed` callback of a dead job.
+ * - A "rescued" job was requeued because its worker died.
+ * - A policy is "unresolved" until the application's resolver callback has supplied the job's
+ *   handler (resolve.h).
  */
 #include "worker/scheduler/accept.h"
 
@@ -35,6 +38,8 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
+/* Copies the record's fields into the delivery. For a job that has crashed before, this may also
+ * read the store: crashes before the job's last saved step (a checkpoint) no longer count. */
 static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
                           const jobq_record *record)
 {
@@ -55,6 +60,7 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
     delivery->admission = record->admission;
+    /* The outcome of such a job may affect other jobs, through a limit, a chain or a batch. */
     delivery->is_coordinated = record->group.p || record->journaled;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
     delivery->delivered_mono_ms = scheduler->now_ms;
@@ -86,6 +92,8 @@ static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *in
                                      "the job was written by a newer version of the library");
 }
 
+/* Ends a job without starting it. Unless `decided` is set, the retry policy later chooses the
+ * disposition from the outcome. */
 static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
                        const jobq__start_rejection *rejection)
 {
@@ -101,13 +109,13 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
-/* A job that has exceeded its limits is normally marked dead without starting. Returns true if that
- * decision must wait until the resolver has supplied the job's handler, whose options may allow
- * more attempts than the worker's do. The decision does not wait in two cases:
+/* A job with too many attempts or crashes is normally marked dead without starting. Returns true if
+ * that decision must wait until the resolver has supplied the job's handler, whose options may
+ * allow more attempts than the worker's do. The decision does not wait in two cases:
  * - The job has expired, which no handler option changes.
  * - The job was rescued from a dead worker and has reached this worker's max_crashes. The resolver
  *   itself may be what kills the worker, so it must not be called again. */
-static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
+static bool must_ask_resolver_first(const jobq__inflight *inflight, int reason)
 {
     const jobq__policy *policy = &inflight->delivery->policy;
     const bool crash_loop = inflight->record->was_rescued && policy->max_crashes > 0 &&
@@ -116,7 +124,8 @@ static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
 
-/* Returns the job to the store, where it waits until its limit or pause allows it to run. */
+/* Returns the job to the store, where it waits until its concurrency limit, rate limit or pause
+ * allows it to run. */
 static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->decided = true;
@@ -125,7 +134,8 @@ static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Returns the crashes of a job whose last worker died, otherwise 0. */
+/* Returns the number of crashes of a job whose last worker died, otherwise 0. `stalls` counts the
+ * workers that died while they held the job without having reported it as running. */
 static int64_t crashes_if_rescued(const jobq__inflight *inflight)
 {
     const jobq_counters *counters = &inflight->delivery->counters;
@@ -133,8 +143,9 @@ static int64_t crashes_if_rescued(const jobq__inflight *inflight)
     return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
 }
 
-/* One job can kill a whole worker, which counts as a crash of all running jobs. After the second
- * time they are kept apart, so that only that job has a third crash. */
+/* Whether a rescued job must not share this worker with another rescued job that is already here.
+ * One job can kill a whole worker, which counts as a crash of all its running jobs. Two such jobs
+ * are kept apart once either has crashed twice, so that only the one at fault crashes again. */
 static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *inflight)
 {
     const int64_t crashes = crashes_if_rescued(inflight);
@@ -168,7 +179,9 @@ static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Returns true, and fills `rejection`, if the job's flow or its own state forbids a start. */
+/* Returns true, and fills `rejection`, if the job must not start: its chain or batch has stopped,
+ * or the job is cancelled, expired, unreadable or out of attempts. `header_error` is 0 or the error
+ * code from decoding its header. */
 static bool is_rejected(const jobq__inflight *inflight, int header_error,
                         jobq__start_rejection *rejection)
 {
@@ -180,11 +193,12 @@ static bool is_rejected(const jobq__inflight *inflight, int header_error,
     if (jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
                           inflight->cancel, header_error, rejection))
         return false;
-    return !rejection->decided || !awaits_handler_limits(inflight, rejection->disposition.reason);
+    return !rejection->decided || !must_ask_resolver_first(inflight, rejection->disposition.reason);
 }
 
 /* Ends the job if it must not be passed to a handler. */
-static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, int header_error)
+static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                 int header_error)
 {
     const jobq__delivery *delivery = inflight->delivery;
     jobq__start_rejection rejection;
@@ -210,14 +224,17 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
     atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
                           delivery->delivered_at_ms - delivery->enqueued_at_ms,
                           memory_order_relaxed);
-    if (delivery->fence == 1) /* the fence is 1 on the job's first delivery */
+    /* Workers count the pushes for the metrics, each at the job's first delivery. */
+    if (delivery->fence == 1) /* the fence numbers a job's deliveries */
         jobq__metrics_count_push(scheduler->metrics,
                                  jobq__slice(delivery->queue, delivery->queue_n),
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
 }
 
-static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                         const jobq__policy *policy)
+/* Sets the job's policy to the handler's `policy` plus the options with which the job was pushed,
+ * and ends the job if it must not start under that policy. */
+static void apply_policy_and_check(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                   const jobq__policy *policy)
 {
     const jobq_record *record = inflight->record;
     jobq__delivery *delivery = inflight->delivery;
@@ -231,9 +248,10 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(scheduler, &delivery->policy);
+    /* These flags say what must be written to the store before the job starts. */
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
-    decide_start(scheduler, inflight, header_error);
+    end_unless_startable(scheduler, inflight, header_error);
 }
 
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
@@ -255,6 +273,8 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     inflight->cancel = record->cancel;
     fill_delivery(scheduler, delivery, record);
 
+    /* Without a registered handler, `handler` is -1 and `conf` is NULL. The resolver may then have
+     * supplied a policy already, for an earlier job with this name. */
     delivery->handler =
         jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
@@ -266,7 +286,7 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
 
     jobq__jobs_add(scheduler, inflight);
     count_received(scheduler, delivery);
-    apply_policy(scheduler, inflight, resolved ? resolved : &policy);
+    apply_policy_and_check(scheduler, inflight, resolved ? resolved : &policy);
     return inflight;
 }
 
@@ -280,6 +300,6 @@ void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *del
         next = inflight->next;
         if (inflight->record && inflight->delivery->policy.unresolved &&
             strcmp(inflight->delivery->name, delivery->name) == 0)
-            apply_policy(scheduler, inflight, policy);
+            apply_policy_and_check(scheduler, inflight, policy);
     }
 }

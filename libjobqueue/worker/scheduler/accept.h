@@ -8,7 +8,8 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
-/* Returns NULL if no entry is free, which the fetch size normally prevents. */
+/* Adds a record of `fetch` to the worker's job table, and returns its entry. Returns NULL if the
+ * table is full, which the fetch size normally prevents. */
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq__fetch_batch *fetch);
 /* Caches the policy of a handler that the application's resolver callback supplied (see resolve.h),

@@ -11,7 +11,11 @@
  * 3. Make the selected and the paused queues active, and all others inactive.
  * 4. List the names of the active queues for the fetch.
  *
- * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs.
+ * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs. A
+ * paused queue is not fetched from. It stays active so that its hook queue and its timers are still
+ * served.
+ *
+ * `i` and `index` are positions in scheduler->queues.
  */
 #include "worker/scheduler/active.h"
 
@@ -34,7 +38,8 @@ enum {
     ROTATION_INTERVAL_MS = 1000, /* see select_round_robin */
     MAX_ROTATIONS_PER_FETCH = 10
 };
-_Static_assert((int)JOBQ__WEIGHTS_MAX <= (int)MAX_UNWATCHED_QUEUES, "weights.c uses all queues");
+_Static_assert((int)JOBQ__WEIGHTS_MAX <= (int)MAX_UNWATCHED_QUEUES,
+               "weights.c needs all queues to be active");
 
 int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
 {
@@ -98,6 +103,7 @@ void jobq__active_add(jobq__scheduler *scheduler, size_t index)
     jobq__active *active = scheduler->active;
     size_t k;
 
+    /* A since_ms of 0 means inactive. */
     if (active->since_ms[index])
         return;
     active->since_ms[index] = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
@@ -108,7 +114,7 @@ void jobq__active_add(jobq__scheduler *scheduler, size_t index)
     active->indexes[k] = index;
 }
 
-static void list_names(jobq__scheduler *scheduler)
+static void build_fetch_lists(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
 
@@ -122,22 +128,23 @@ static void list_names(jobq__scheduler *scheduler)
     }
 }
 
-/* Adds the selected queues, and updates the lists for a fetch. A fetch needs at least one queue. */
+/* Makes the selected queues active, clears the selection, and rebuilds the lists for a fetch. A
+ * fetch needs at least one queue, so the first unpaused one is activated if there is no other. */
 static void activate_selected(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
     const size_t n = scheduler->worker->queue_count;
-    const size_t first_served = find_flag(active->paused, false, 0, n);
+    const size_t first_unpaused = find_flag(active->paused, false, 0, n);
 
     for (size_t i = find_flag(active->selected, true, 0, n); i < n;
          i = find_flag(active->selected, true, i + 1, n)) {
         active->selected[i] = false;
         jobq__active_add(scheduler, i);
     }
-    list_names(scheduler);
-    if (active->queue_count == 0 && first_served < n) {
-        jobq__active_add(scheduler, first_served);
-        list_names(scheduler);
+    build_fetch_lists(scheduler);
+    if (active->queue_count == 0 && first_unpaused < n) {
+        jobq__active_add(scheduler, first_unpaused);
+        build_fetch_lists(scheduler);
     }
 }
 
@@ -156,7 +163,8 @@ static void deactivate_unselected(jobq__active *active)
     active->count = count;
 }
 
-/* Lists the names to ask the store about. The hash identifies that list. */
+/* Builds the sorted list of queue names to ask the store about, a hash by which the driver
+ * recognizes an unchanged list, and the map from each name back to its queue. */
 static void build_watch(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -196,9 +204,10 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 
 /* ---- watching -------------------------------------------------------------------------------- */
 
-/* Even idle queues must be active now and then. If the store's clock was once ahead, a queue's
- * timer (for a schedule, for example) may be set too late, and only active queues get their timers
- * corrected (coordination.c). */
+/* Selects one more queue for each second that has passed, whether or not it has work. Even idle
+ * queues must be active now and then. If the store's clock was once ahead, a queue's timer (for a
+ * schedule, for example) may be set too late, and only active queues get their timers corrected
+ * (coordination.c). */
 static void select_round_robin(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -211,7 +220,8 @@ static void select_round_robin(jobq__scheduler *scheduler)
     }
 }
 
-/* Updates watch->has_work, unless the previous answer can be reused. */
+/* Updates watch->has_work, unless the previous answer can be reused. `is_fetch` is true before a
+ * fetch from the ordinary queues, and only then are answers reused. Returns 0 or an error code. */
 static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
 {
     jobq__active *active = scheduler->active;
@@ -226,7 +236,8 @@ static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
 
     active->reuse_until_ms = 0;
     active->is_from_wait = false;
-    /* In an outage, a call that fails must not keep the exchange from storing outcomes. */
+    /* During an outage, assume that all queues have work. If this extra call failed, the worker
+     * would skip the next one, which stores the outcomes of its finished jobs. */
     if (scheduler->input.outage.failures > 0) {
         memset(watch->has_work, true, watch->count * sizeof(bool));
         return 0;
@@ -260,17 +271,22 @@ int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
     return 0;
 }
 
+/* Discards the store's answer after a fetch that has emptied the active queues. An answer that came
+ * from jobq__active_wait is discarded after any fetch. */
 void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched)
 {
     jobq__active *active = scheduler->active;
 
     if (scheduler->input.fetch.store_empty || active->is_from_wait)
         active->reuse_until_ms = 0;
-    /* An earlier answer does not prove that the other queues are still empty. */
+    /* An inactive queue may have received a job since the reused answer, so the worker must fetch
+     * again before it treats all queues as empty. */
     if (active->is_reused && fetched == 0)
         scheduler->input.fetch.store_empty = false;
 }
 
+/* Blocks until a queue has work, and returns as jobq__store_wait does. If the wait also reports
+ * which queues have work (watch.is_due), the next fetch uses that answer instead of asking. */
 int jobq__active_wait(jobq__scheduler *scheduler, jobq_wait params)
 {
     jobq__active *active = scheduler->active;

@@ -44,7 +44,7 @@ static inline bool jobq__active_contains(const jobq__scheduler *scheduler, size_
 /* `hook_queues` is parallel to scheduler->queues, and is borrowed. */
 int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues);
 void jobq__active_free(jobq__scheduler *scheduler);
-/* Call initially and when the pauses change. `paused` is likewise parallel and borrowed. */
+/* Call initially and when the pauses change. `paused` has one flag per queue, and is borrowed. */
 void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused);
 /* Returns the index for a watched queue or failure-hook queue, or SIZE_MAX. */
 size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name);
@@ -54,7 +54,8 @@ void jobq__active_add(jobq__scheduler *scheduler, size_t index);
 /* Only in a worker that watches: asks the store, and selects the active queues. `is_fetch` says
  * that a fetch from the ordinary queues follows. Returns 0 or an error code. */
 int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch);
-/* Call after jobq__scheduler_record_fetch. */
+/* Decides whether the store's answer can still be reused after a fetch. Call it after
+ * jobq__scheduler_record_fetch. */
 void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched);
 /* Waits on the store for the watched queues. */
 int jobq__active_wait(jobq__scheduler *scheduler, jobq_wait params);

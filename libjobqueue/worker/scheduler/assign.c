@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the dispatcher process: assigns reserved jobs to children, revokes jobs that have not started,
- * and returns prefetched jobs that have waited too long.
+ * Passes fetched jobs to the child processes. The dispatcher (the process that fetches jobs) calls
+ * jobq__assign_jobs in each iteration of its loop. That takes unstarted jobs back from slow
+ * children ("revokes" them), sends the waiting jobs to the least loaded children, and returns jobs
+ * that have waited too long to the store.
  *
- * An exclusive job runs alone in its child; async jobs run concurrently. A concurrency slot is the
- * capacity to run one job, whereas child->slot is the child's shared memory. A write-ahead is a
- * store write that must precede a job's start (write_ahead.h).
+ * Terms:
+ * - An exclusive job runs alone in its child, whereas async jobs run concurrently.
+ * - child->slot is the child's shared memory. It has a ring buffer for jobs, and an overflow buffer
+ *   for one large payload.
+ * - A write-ahead is a store write that must precede a job's start (write_ahead.h).
  */
 #include "worker/scheduler/assign.h"
 
@@ -19,7 +23,7 @@
  * for this long, so that it has room when the job is fetched again. */
 enum { DRAIN_MS = 1000 };
 
-static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
+static void check_children_by(jobq__scheduler *scheduler, int64_t at_ms)
 {
     if (scheduler->input.deadlines.children_at_ms == 0 ||
         at_ms < scheduler->input.deadlines.children_at_ms)
@@ -28,8 +32,9 @@ static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
 
 /* ---- assigning ------------------------------------------------------------------------------- */
 
-/* Returns the next delivery number whose entry is free in this child. */
-static uint64_t next_number(jobq__scheduler *scheduler, const jobq__child_state *child)
+/* Returns a new delivery number, by which the dispatcher and the child refer to a job. It also
+ * indexes the child's table of jobs, so numbers whose entry is in use are skipped. */
+static uint64_t take_delivery_number(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     uint64_t number;
 
@@ -47,7 +52,7 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
 
     if (child->assigned.count >= JOBQ__SLOT_CAPACITY)
         return false;
-    delivery->number = next_number(scheduler, child);
+    delivery->number = take_delivery_number(scheduler, child);
     delivery->slot = (uint32_t)(child - scheduler->children);
     /* Update the shared-memory delivery table before the ring, so that a replacement dispatcher
      * finds every assigned job. */
@@ -57,12 +62,15 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     }
     jobq__jobs_assign(scheduler, inflight);
+    /* Wake the child for its first job, so that it starts at once. For all further jobs,
+     * jobq__assign_jobs wakes it once more at the end. */
     if (!child->needs_wakeup)
         jobq__slot_wake(child->slot);
     child->needs_wakeup = true;
     return true;
 }
 
+/* Returns the least loaded child that can take the job, or NULL. */
 static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__child_state *best = NULL;
@@ -96,9 +104,8 @@ static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inf
 }
 
 /* Chooses a child and sends it the job. If the job needs a write-ahead first, or an earlier job for
- * the same child is waiting for one, the job is not sent yet. It only claims a concurrency slot of
- * the child (child->planned) and is sent in a later round. Returns false if no child accepts the
- * job. */
+ * the same child is waiting for one, the child only keeps room for it (child->planned), and the job
+ * is sent in a later iteration. Returns false if no child accepts the job. */
 static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child;
@@ -110,20 +117,22 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
             child->planned++;
             return true;
         }
-        inflight->has_free_slot = false;
+        /* jobq__write_ahead_request has set this flag, but the job does not have to wait. */
+        inflight->has_room_in_child = false;
         if (send_to_child(scheduler, child, inflight))
             return true;
         child->full = true;
         /* The child has room for a job, so it is about to free its buffers. It does that just after
          * reporting a result and does not wake the dispatcher again, so retry in 1 ms. */
         if (child->assigned.count < jobq__demand_concurrency(child))
-            wake_at(scheduler, scheduler->now_ms + 1);
+            check_children_by(scheduler, scheduler->now_ms + 1);
     }
     return false;
 }
 
-/* An exclusive job needs an empty child. A child with async jobs might never become empty, so the
- * least loaded one receives no further jobs. */
+/* Chooses a child to empty for a waiting exclusive job: the one that is draining already, or else
+ * the one with the fewest async jobs. A child that kept receiving async jobs might never become
+ * empty. */
 static void drain_one_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *best = NULL;
@@ -144,8 +153,9 @@ static void drain_one_child(jobq__scheduler *scheduler)
     scheduler->demand->draining_until_ms = scheduler->now_ms + DRAIN_MS;
 }
 
-/* Jobs start in order. The only exception is that async jobs continue in the other children while
- * one child drains for an exclusive job. */
+/* Assigns the waiting jobs until the children have no more room. Jobs start in order. The only
+ * exception is that async jobs continue in the other children while one child drains for an
+ * exclusive job. */
 static void assign_prefetched(jobq__scheduler *scheduler)
 {
     bool exclusive_waits = false;
@@ -157,6 +167,7 @@ static void assign_prefetched(jobq__scheduler *scheduler)
         next = inflight->next;
         if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
+        /* A store call has failed since the fetch, so another worker may have this job by now. */
         if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
             jobq__jobs_requeue_prefetched(scheduler);
             return;
@@ -175,6 +186,8 @@ static void assign_prefetched(jobq__scheduler *scheduler)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
+/* After a crash of the dispatcher: takes back the jobs that are listed as assigned to the child,
+ * although they never reached it or were already revoked. */
 void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     jobq__inflight *next;
@@ -187,6 +200,7 @@ void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *chi
     }
 }
 
+/* Revokes the child's last `max` jobs, except those that have started. */
 static void revoke_newest(jobq__scheduler *scheduler, jobq__child_state *child, size_t max)
 {
     jobq__inflight *prev;
@@ -212,7 +226,7 @@ void jobq__assign_revoke_all(jobq__scheduler *scheduler)
 
 /* ---- balancing and the prefetch timeout ------------------------------------------------------ */
 
-static void revoke_from_blocked_children(jobq__scheduler *scheduler)
+static void revoke_from_slow_or_unavailable(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
@@ -224,8 +238,9 @@ static void revoke_from_blocked_children(jobq__scheduler *scheduler)
     }
 }
 
-/* Takes half of the longest backlog for an idle child. Children whose running jobs began less than
- * a millisecond ago are skipped, because such short jobs are not worth moving. */
+/* Revokes half of the waiting jobs of the child that has the most, so that assign_prefetched can
+ * give them to an idle child. A child is skipped if its running_ms is 0, because it is then about
+ * to start another job or has just started one. */
 static void rebalance_to_idle_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *from = NULL;
@@ -254,14 +269,14 @@ static void add_prefetched(prefetched_jobs *jobs, const jobq__inflight *inflight
         jobs->bytes += inflight->record->header.n + inflight->record->body.n;
 }
 
-/* Covers the jobs that have no concurrency slot, whether they wait here or in a child. */
+/* Measures the jobs that no child has room to run yet, whether they wait here or in a child. */
 static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
 {
     prefetched_jobs jobs = {0};
     const jobq__inflight *inflight;
 
     for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = inflight->next)
-        if (!inflight->has_free_slot)
+        if (!inflight->has_room_in_child)
             add_prefetched(&jobs, inflight);
     for (size_t i = 0; i < scheduler->child_count; i++) {
         inflight = scheduler->children[i].assigned.last;
@@ -272,7 +287,7 @@ static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
     return jobs;
 }
 
-/* Gives all jobs that have no concurrency slot back to the store, not only those that have timed
+/* Gives all jobs that no child has room to run back to the store, not only those that have timed
  * out. A younger job that stayed here would overtake the older ones. */
 static void return_prefetched(jobq__scheduler *scheduler)
 {
@@ -283,10 +298,11 @@ static void return_prefetched(jobq__scheduler *scheduler)
                       jobq__demand_queued(&scheduler->children[i]));
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
         next = inflight->next;
-        if (!inflight->has_free_slot)
+        if (!inflight->has_room_in_child)
             jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
     scheduler->demand->prefetched_bytes = 0;
+    /* Give other workers time to take the jobs before this one prefetches again. */
     scheduler->demand->yield_until_ms =
         scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
     jobq__prefetch_reset(&scheduler->prefetch);
@@ -303,12 +319,12 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
     if (scheduler->now_ms >= deadline_ms)
         return_prefetched(scheduler);
     else
-        wake_at(scheduler, deadline_ms);
+        check_children_by(scheduler, deadline_ms);
 }
 
 void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
-    revoke_from_blocked_children(scheduler);
+    revoke_from_slow_or_unavailable(scheduler);
     if (scheduler->jobs->prefetched.count == 0 && scheduler->input.fetch.idle_children > 0)
         rebalance_to_idle_child(scheduler);
 
@@ -317,9 +333,11 @@ void jobq__assign_jobs(jobq__scheduler *scheduler)
         if (scheduler->children[i].needs_wakeup)
             jobq__slot_wake(scheduler->children[i].slot);
 
+    /* A write-ahead may have reported a job as running that now has to wait. Withdraw the report,
+     * or the death of this worker would count as a crash of that job. */
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        if (!inflight->has_free_slot)
+        if (!inflight->has_room_in_child)
             jobq__jobs_unmark_running(scheduler, inflight);
     enforce_prefetch_timeout(scheduler);
 }

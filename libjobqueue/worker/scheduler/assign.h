@@ -10,7 +10,7 @@
 #include "worker/scheduler/children.h"
 #include "worker/scheduler/state.h"
 
-/* Runs once per round of the dispatcher. */
+/* Runs in each iteration of the dispatcher's loop. */
 void jobq__assign_jobs(jobq__scheduler *scheduler);
 /* These two functions move the jobs that have not started back to the prefetched jobs. */
 void jobq__assign_revoke_all(jobq__scheduler *scheduler);

@@ -40,7 +40,8 @@ static void select_queues(jobq__scheduler *scheduler)
     state->sample_at_ms = scheduler->now_ms;
 }
 
-/* The selection is kept until all of its due samples have been taken. */
+/* Whether to select the queues again. That waits while a sample of the current selection is due
+ * (sample_at_ms has passed), so that no selected queue is skipped. */
 static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
 {
     if (state->select_at_ms == 0)
@@ -61,12 +62,15 @@ void jobq__backlogs_tick(jobq__scheduler *scheduler)
         select_queues(scheduler);
     if (scheduler->now_ms >= state->sample_at_ms) {
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        /* This returns when the next sample is due. With `one_step` it samples at most one queue,
+         * so that child processes do not have to wait for jobs meanwhile. */
         state->sample_at_ms = jobq__metrics_sample_backlogs(
             scheduler->metrics, scheduler->store, (const void *)state->queues.p,
             state->queues.n / sizeof(jobq_slice), /* one_step */ scheduler->children != NULL);
     }
 
-    /* A later sample needs no timer, because even an idle worker wakes up to renew its lease. */
+    /* Ask the loop to wake up only for a sample that is due soon. A later sample needs no timer,
+     * because even an idle worker wakes up to renew its lease. */
     if (state->sample_at_ms < scheduler->now_ms + SOON_MS)
         scheduler->input.deadlines.backlogs_at_ms = state->sample_at_ms;
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the dispatcher (the process that fetches a pool's jobs) knows about one child process. A
- * concurrency slot is the child's capacity to run one job.
+ * What the dispatcher (the process that fetches a pool's jobs) knows about one child process.
+ *
+ * The two communicate through the child's `slot` in shared memory, which has one ring buffer for
+ * jobs and one for results. They refer to a job by its delivery number. demand.c refreshes the
+ * flags below in each iteration of the dispatcher's loop.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CHILDREN_H
 #define JOBQ_WORKER_SCHEDULER_CHILDREN_H
@@ -18,7 +21,7 @@ typedef struct jobq__child_state {
     int64_t logs_read_ms;  /* when the logs of its running jobs were last read */
     int64_t rest_until_ms; /* end of the pause after a job (the `rest` option) */
     int64_t retire_at_ms;  /* when autoscaling may remove this idle child; 0 if it has jobs */
-    /* How long all concurrency slots have been busy; 0 if one is free. */
+    /* How long the child has been running as many jobs as it can; 0 if it has room for another. */
     int64_t running_ms;
     uint64_t unread_from;    /* the child's read position in the job ring */
     int64_t unread_since_ms; /* when the child last made progress there */
@@ -27,11 +30,11 @@ typedef struct jobq__child_state {
     bool vetoed;             /* a `looping` listener has vetoed new jobs */
     bool accepts_jobs;       /* is live, and not stuck, vetoed or on standby */
     bool standby;            /* waits for the child that it replaces to exit */
-    /* Concurrency slots kept in this round for jobs whose start must first be written to the store
-     * (write_ahead.h), and the concurrency of those jobs. */
+    /* The number of jobs for which the child keeps room while their start is written to the store
+     * (write_ahead.h), and how many such jobs may run at once. */
     size_t planned, planned_concurrency;
-    bool full;         /* its ring or overflow buffer filled up in this round */
-    bool needs_wakeup; /* was sent a job in this round */
+    bool full;         /* a job did not fit into its buffers in this iteration */
+    bool needs_wakeup; /* was sent a job in this iteration */
 } jobq__child_state;
 
 #endif

@@ -3,6 +3,9 @@
  * Applies pause, restart and cancel requests. Each request changes the store's control version, a
  * number that comes back with every lease renewal and every exchange (the call that acknowledges
  * and fetches jobs). The requests themselves are read only when that number changes.
+ *
+ * A pause applies to a queue, or to the whole worker. In the second case all its queues count as
+ * paused. Results go into scheduler->input, from which policy.c selects the next actions.
  */
 #include "worker/scheduler/control.h"
 
@@ -28,10 +31,11 @@ enum {
 
 /* ---- setup ----------------------------------------------------------------------------------- */
 
+/* Recomputes which queues are served (not paused) after control->paused has changed. */
 static void update_served_queues(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    const bool served = !scheduler->input.control.all_paused;
+    const bool was_serving = !scheduler->input.control.all_paused;
 
     control->served_count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
@@ -41,15 +45,17 @@ static void update_served_queues(jobq__scheduler *scheduler)
         control->served_count == 0 && scheduler->worker->queue_count > 0;
     /* Fetches normally report when maintenance is due. With the last queue paused there are no more
      * fetches, so run maintenance now, which also schedules its next run. */
-    if (scheduler->input.control.all_paused && served)
+    if (scheduler->input.control.all_paused && was_serving)
         scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
 }
 
 int jobq__control_init(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    const size_t n = scheduler->worker->queue_count + 1;
+    const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
 
+    /* These are the latest version that the store has reported, and the versions at which the
+     * pauses and the cancellations were last read. -1 means none yet. */
     control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->requests.paused_until_ms = JOBQ__NOT_PAUSED;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
@@ -98,6 +104,7 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
 
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
+    /* A paused worker does not run `failed` callbacks ("hooks") either. */
     if (scheduler->control->is_worker_paused)
         scheduler->input.hooks.poll = scheduler->input.hooks.pending = false;
     scheduler->input.control.changed_at_ms = next_read_ms(scheduler);
@@ -173,7 +180,8 @@ static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
     return next ? scheduler->now_ms + (next - jobq__scheduler_store_now(scheduler)) : 0;
 }
 
-/* Returns whether the pause of this worker or its host has begun. */
+/* Applies the start or end of a pause of this worker or its host. Returns true if such a pause has
+ * just begun. */
 static bool update_worker_pause(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
@@ -187,11 +195,17 @@ static bool update_worker_pause(jobq__scheduler *scheduler)
         jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
                           paused ? "has begun" : "has ended");
     control->is_worker_paused = paused;
-    control->silent = true; /* listeners must not be told that the queues have changed */
+    control->silent = true; /* see apply_pauses */
     scheduler->input.hooks.poll = !paused;
     return paused;
 }
 
+/* Applies the pauses that have begun or ended, and returns the unstarted jobs of paused queues to
+ * the store.
+ *
+ * control->silent suppresses the log lines and events about queues for one call. It is set when the
+ * whole worker is paused or resumed, because the queues themselves have not changed. It is also set
+ * when this process replaces a crashed one, which has already reported the pauses. */
 static void apply_pauses(jobq__scheduler *scheduler)
 {
     const bool worker_paused = update_worker_pause(scheduler);
@@ -251,7 +265,8 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
-/* Returns the control version of the latest restart request that selects this worker. */
+/* Returns the control version of the latest restart request for this worker's queues or name, 0 if
+ * there is none, or an error code. */
 static int64_t read_targeted_restart(jobq__scheduler *scheduler)
 {
     const char *name = scheduler->settings->name;
@@ -261,12 +276,12 @@ static int64_t read_targeted_restart(jobq__scheduler *scheduler)
                                 jobq__slice_text(name ? name : ""));
 }
 
-/* Looks for restart requests made since the worker started. The restart mark holds two counters of
- * the store from that time: `generation`, which a restart of all workers increments, and the
- * control version, which dates a request for certain queues or worker names. Counters below the
- * mark mean that the store was replaced or emptied. The worker then adopts them, or it would miss
- * the next request. */
-static int check_restart(jobq__scheduler *scheduler, const jobq_control *current)
+/* Sets input.control.restart if a restart has been requested since the worker started. Returns 0 or
+ * an error code. `mark` holds two counters of the store from the time of that start:
+ * - `generation` is incremented by a request to restart all workers.
+ * - `control_version` is compared with the version of a request for certain queues or worker
+ *   names. */
+static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control *current)
 {
     jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
     jobq_restart_mark mark = jobq__shared_mark_get(shared);
@@ -275,12 +290,15 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
     if (scheduler->control->single_job)
         return 0;
 
+    /* The first read sets the mark. Counters below the mark mean that the store was replaced or
+     * emptied. The worker then adopts them, or it would miss the next request. */
     if (mark.generation == JOBQ__RESTART_MARK_UNKNOWN || current->generation < mark.generation)
         mark.generation = current->generation;
     if (mark.control_version < 0 || current->control_version < mark.control_version)
         mark.control_version = current->control_version;
     jobq__shared_mark_set(shared, mark);
 
+    /* Targeted requests take another store call, which is made only if the version has changed. */
     if (current->control_version == mark.control_version)
         request_version = 0;
     else if (current->control_version != scheduler->control->pauses_version)
@@ -291,13 +309,14 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
     if (current->generation > mark.generation || request_version > mark.control_version)
         scheduler->input.control.restart = true;
 
+    /* The worker that replaces this one ignores the requests up to seen_mark. */
     mark.generation = current->generation;
     mark.control_version = jobq__max(request_version, mark.control_version);
     jobq__shared_mark_set(&scheduler->control_block->seen_mark, mark);
     return 0;
 }
 
-static void check_stop(jobq__scheduler *scheduler)
+static void apply_stop_request(jobq__scheduler *scheduler)
 {
     if (scheduler->control->requests.must_stop && !scheduler->control->single_job &&
         jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_COMMAND,
@@ -307,8 +326,9 @@ static void check_stop(jobq__scheduler *scheduler)
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
 
-/* Ends the job if it can still be revoked. Otherwise flags it in shared memory for its handler and
- * for the master process, which enforces a hard cancellation. */
+/* Cancels a job that was sent to a child process. If it has not started, it is taken back and
+ * ended. Otherwise it is flagged in the child's shared memory (`slot`), where its handler can
+ * notice the request. For a "hard" cancellation, the master process also interrupts the handler. */
 static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const uint64_t number = inflight->delivery->number;
@@ -328,6 +348,8 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     jobq__wake_master(&scheduler->worker->shared);
 }
 
+/* `cancel` is a JOBQ_CANCEL_* level, ordered NONE < SOFT < HARD. Only a higher level than before
+ * has an effect. A job that awaits_exit has already finished. */
 static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t cancel)
 {
     if (cancel <= inflight->cancel)
@@ -350,7 +372,7 @@ void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_ba
     }
 }
 
-static int read_cancellations(jobq__scheduler *scheduler)
+static int read_and_apply_cancellations(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
     const int64_t version = control->seen_version;
@@ -385,7 +407,7 @@ int jobq__control_read(jobq__scheduler *scheduler)
     int rc = read_control(scheduler, &params);
 
     if (rc >= 0)
-        rc = check_restart(scheduler, &params);
+        rc = apply_restart_requests(scheduler, &params);
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
 
@@ -401,14 +423,17 @@ int jobq__control_read(jobq__scheduler *scheduler)
         control->until_ms[i] =
             jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);
     control->requests = jobq__worker_requests_of(params.pauses, scheduler->id.p);
-    check_stop(scheduler);
+    apply_stop_request(scheduler);
     apply_pauses(scheduler);
 
-    rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
+    if (control->seen_version == control->cancels_version)
+        return 0;
+    rc = read_and_apply_cancellations(scheduler);
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;
 }
 
-/* Ignores store errors; the main loop handles outages. */
+/* Looks for cancel requests while a handler runs in this process and so blocks the main loop. Store
+ * errors are ignored, because the main loop handles outages. */
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
@@ -426,5 +451,5 @@ void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
         jobq__control_record_version(scheduler, params.control_version);
     }
     if (control->seen_version != control->cancels_version)
-        read_cancellations(scheduler);
+        read_and_apply_cancellations(scheduler);
 }

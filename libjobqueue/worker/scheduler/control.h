@@ -16,22 +16,26 @@ typedef struct jobq__control {
     int64_t seen_version, pauses_version, cancels_version;
     int64_t seen_ms, changed_ms;    /* when a version was last received, and last changed */
     bool change_reported;           /* a wait on the store reported a change */
-    bool silent;                    /* the previous dispatcher already logged the current pauses */
-    bool single_job;                /* run_next, which ignores restart requests */
+    bool silent;                    /* do not report the next change of paused queues */
+    bool single_job;                /* in run_next(), which ignores restart and stop requests */
     int64_t targeted_restart;       /* version of the latest request for this queue or name, or 0 */
     jobq__worker_requests requests; /* for this worker or its host */
     bool is_worker_paused;          /* all queues then count as paused, and no failure hook runs */
-    /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */
+    /* Per queue: the end of its pause on the store's clock, 0 (until resumed) or
+     * JOBQ__NOT_PAUSED. */
     int64_t *until_ms;
-    bool *paused;
+    bool *paused;        /* per queue */
     size_t served_count; /* of the queues that are not paused */
-    jobq_batch batch;
+    jobq_batch batch;    /* memory for the store's replies */
 } jobq__control;
 
 int jobq__control_init(jobq__scheduler *scheduler);
 void jobq__control_free(jobq__scheduler *scheduler);
+/* Call with the control version of each reply from the store. */
 void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version);
+/* Whether there are changes that jobq__control_read should read now. */
 bool jobq__control_is_due(const jobq__scheduler *scheduler);
+/* Tells the scheduling policy (scheduler->input) when to read or poll for requests. */
 void jobq__control_update_input(jobq__scheduler *scheduler);
 void jobq__control_tick(jobq__scheduler *scheduler); /* ends expired pauses */
 int jobq__control_read(jobq__scheduler *scheduler);  /* reads and applies requests */

@@ -12,8 +12,9 @@
  * 3. jobq__coordination_run runs the rounds that are due. A round needs the queue's claim, a lock
  *    that expires. If another process has it, this worker tries again later.
  *
- * `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and store_now_ms is on
- * the store's clock.
+ * Only the "active" queues are considered, which leaves out idle ones in a worker with very many
+ * (active.h). `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and
+ * store_now_ms is on the store's clock.
  */
 #include "worker/scheduler/coordination.h"
 
@@ -33,7 +34,7 @@ enum {
     /* When to try again if another process has the claim. Usually its commit wakes this worker, or
      * the next exchange reports the release, long before that. */
     CLAIM_RETRY_MS = 50,
-    /* The longest that a worker's later queues wait for another process's claim to end. */
+    /* See holds_up_later_queues. */
     MAX_CLAIM_WAIT_MS = 1000,
     MAX_AWAITED_FAILURES = 3, /* after more, stop_when_empty no longer waits for a queue's round */
     /* See timer_round_at. */
@@ -62,8 +63,9 @@ void jobq__coordination_free(jobq__scheduler *scheduler)
     jobq__free(scheduler->coordination->demands);
 }
 
-/* Returns NULL for an internal queue. Callers mostly visit the queues in order, so the search
- * starts at the last match. */
+/* Returns the state of the named queue, or NULL for an internal queue. Callers mostly visit the
+ * queues in order, so the search starts at the last match. A worker with very many queues looks the
+ * position up in a sorted list instead. */
 static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordination *state = scheduler->coordination;
@@ -86,7 +88,8 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
     return NULL;
 }
 
-/* A worker that will not fetch from the queue must not have jobs admitted. */
+/* Returns how many blocked jobs a round should admit, which is none if this worker will not fetch
+ * from the queue. */
 static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
 {
     const bool fetches = scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
@@ -103,23 +106,26 @@ static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_n
                                 store_now_ms);
 }
 
-/* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
- * round corrects it. A queue with a timer therefore gets a round when that timer is further away
- * than it was after this worker's last round, and at regular intervals. No exchange reports the
- * status of a paused queue, so only its regular rounds find work such as a cancelled flow. */
+/* Returns the store time of the next round for a queue that has no work now, or 0 for never.
+ * Normally that is when its next timer is due. A round runs earlier in two cases:
+ * - A timer that was set while the store's clock was ahead is too late, and only a round corrects
+ *   it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once if the
+ *   time until the timer has grown, which suggests that the clock was set back.
+ * - No exchange reports the status of a paused queue. It gets a round every MAX_PAUSED_WAIT_MS, to
+ *   find work such as a cancelled batch. */
 static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
                               int64_t store_now_ms)
 {
     const int64_t due_ms = queue->status.due_at_ms;
-    const int64_t check_ms =
+    const int64_t periodic_ms =
         queue->round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
 
     if (due_ms == 0 && !is_paused)
         return 0;
-    if (check_ms <= store_now_ms ||
+    if (periodic_ms <= store_now_ms ||
         due_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS)
         return store_now_ms;
-    return due_ms > 0 && due_ms < check_ms ? due_ms : check_ms;
+    return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
 }
 
 /* Returns the store time of the queue's next round, which is at least `store_now_ms`, or 0 for
@@ -137,13 +143,15 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
 }
 
+/* Whether passing the fetched jobs to child processes is more urgent than running a round. */
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
            scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
 }
 
-/* A queue had no work before it became active, however old its status is. */
+/* Returns when the queue's status must be read again. An inactive queue is known to have no work,
+ * so the status counts as fresh at the moment when the queue becomes active. */
 static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
 {
     const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
@@ -152,6 +160,8 @@ static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
     return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
 }
 
+/* Tells policy.c when the next round and the next status poll are due, and whether a worker that
+ * stops on empty queues must first wait for a round. */
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -188,7 +198,7 @@ void jobq__coordination_keep_active(jobq__scheduler *scheduler)
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
 
-        scheduler->active->selected[i] |= queue->has_unadmitted_backlog ||
+        scheduler->active->selected[i] |= queue->must_block_ready_jobs ||
                                           queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
                                           next_round_at(scheduler, i, store_now_ms) == store_now_ms;
     }
@@ -201,8 +211,9 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
     return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
-/* Whether the queues after this one must wait, so that they do not overtake its blocked jobs. They
- * do not wait for a long claim, because the process that has it may be frozen. */
+/* Whether a fetch must leave out the queues after this one. The worker serves its queues in order,
+ * so later ones must wait until this queue's runnable jobs have been admitted. They do not wait for
+ * a claim that lasts over MAX_CLAIM_WAIT_MS, because the process that has it may be frozen. */
 static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -212,6 +223,8 @@ static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
                jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
 }
 
+/* Makes the exchange report the status of its queues, if it fetches ordinary jobs or a poll is due.
+ * This may shorten its list of queues, or set `want` (the number of jobs to fetch) to 0. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
@@ -240,12 +253,14 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
     }
 }
 
+/* Schedules a round if the write that was just made for a job (its "settlement") concerns the
+ * coordinator, for example because it makes room under a limit or advances a batch. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement)
 {
-    const bool is_journaled = inflight->delivery->is_coordinated || settlement->op == JOBQ_OP_BLOCK;
-    jobq__coordinated_queue *queue = is_journaled ? find_queue(scheduler, settlement->queue) : NULL;
+    const bool needs_round = inflight->delivery->is_coordinated || settlement->op == JOBQ_OP_BLOCK;
+    jobq__coordinated_queue *queue = needs_round ? find_queue(scheduler, settlement->queue) : NULL;
 
     if (!queue)
         return;
@@ -255,11 +270,16 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
      * status. */
     jobq__active_add(scheduler, (size_t)(queue - scheduler->coordination->queues));
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    /* A SELECTIVE queue limits or pauses only some of its jobs, so the worker may have prefetched
+     * others. If this job has a raised priority and was pushed without a group, the round may admit
+     * one like it, which must run before them. */
     if (queue->status.flags & JOBQ_QUEUE_SELECTIVE && inflight->record &&
         inflight->record->priority > 0 && !jobq__group_is_visible(inflight->record->group))
         scheduler->coordination->expects_urgent_job = true;
 }
 
+/* Saves the status and the demand of each queue after an exchange. Returns true if the fetch left
+ * out queues that are no longer held up, so that the caller should fetch again. */
 bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
@@ -282,8 +302,10 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
         if (!report->reported)
             continue;
         queue->status = *report;
+        /* `to_block` counts fetched jobs that are subject to a limit but were never admitted. If
+         * the fetch was full, the queue probably has more of them. */
         state->has_jobs_to_block |= state->demands[i].to_block > 0;
-        queue->has_unadmitted_backlog |=
+        queue->must_block_ready_jobs |=
             state->demands[i].to_block > 0 && exchange->out->count == exchange->want;
     }
     return exchange->want > 0 && state->omitted_queues &&
@@ -302,12 +324,14 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
     jobq__coordinated_queue *queue = find_queue(scheduler, name);
 
     if (queue)
-        queue->has_unadmitted_backlog = true;
+        queue->must_block_ready_jobs = true;
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-/* Blocks one batch of ready jobs that are subject to a limit but were never admitted. */
+/* Blocks one batch of ready jobs that are subject to a limit but were never admitted. Returns 0 or
+ * an error code. The jobs are reserved and then returned, so after an error the worker must check
+ * which jobs it still has (reconcile.h). */
 static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -319,7 +343,7 @@ static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
                                 scheduler->queues[i], scheduler->metrics);
     if (rc < 0)
         scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
-    queue->has_unadmitted_backlog = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+    queue->must_block_ready_jobs = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
     return rc < 0 ? rc : 0;
 }
 
@@ -331,10 +355,10 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
-/* Runs no round of the queue for `ms`. `is_shared` means that the store has recorded the pause too.
+/* Runs no round of the queue for `ms`. `is_shared` means that the store has recorded the delay too.
  * Otherwise it keeps reporting that a round is needed, so the worker must poll instead of waiting
  * on the store. */
-static void pause_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
+static void delay_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
                          bool is_shared)
 {
     queue->retry_at_ms = scheduler->now_ms + ms;
@@ -342,14 +366,14 @@ static void pause_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *qu
         scheduler->coordination->poll_until_ms = queue->retry_at_ms;
 }
 
-/* This is not recorded as an outage, which would stop all queues. If the store is really down, the
- * next exchange finds that out. */
+/* Delays the queue's next round after a failed one. This is not recorded as an outage, which would
+ * stop all queues. If the store is really down, the next exchange finds that out. */
 static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
                      const jobq__round_params *round)
 {
     scheduler->now_ms = jobq__clock_mono_ms();
     queue->failures = round->failures;
-    pause_rounds(scheduler, queue, round->backoff_ms, round->is_backoff_shared);
+    delay_rounds(scheduler, queue, round->backoff_ms, round->is_backoff_shared);
     jobq__scheduler_request_fetch(scheduler); /* fetches may have omitted the later queues */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     jobq__error_clear();
@@ -372,9 +396,10 @@ static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queu
     }
 }
 
-/* Updates what is known about the queue after a round whose changes were stored. */
-static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
-                          const jobq__round_params *round)
+/* Updates what is known about the queue after a round whose changes were stored, and prepares the
+ * worker for the jobs that the round has made ready (round->added). */
+static void apply_round_result(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
+                               const jobq__round_params *round)
 {
     /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
      * the queues after this one, which were omitted from fetches, may have jobs. */
@@ -384,11 +409,11 @@ static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *q
         round->min_priority > 0)
         queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
     if (round->added > 0)
-        scheduler->active->reuse_until_ms = 0;
+        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
     requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
 
     queue->status = round->status;
-    if (queue->has_unadmitted_backlog)
+    if (queue->must_block_ready_jobs)
         queue->status.due_at_ms = round->now_ms;
     queue->round_store_ms = round->now_ms;
     queue->timer_distance_ms =
@@ -397,7 +422,8 @@ static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *q
     queue->failures = 0;
 }
 
-/* Returns false if the round failed. */
+/* Runs one round for the queue. Returns false after an error. Finding that another process has the
+ * claim is not an error. */
 static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -425,13 +451,13 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
 
     jobq__scheduler_set_clock(scheduler, round.now_ms);
     queue->round_ended_ms = scheduler->now_ms;
-    if (round.found_lock)
-        pause_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_shared */ false);
+    if (round.found_lock) /* another transaction has locked a job that the round needs */
+        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_shared */ false);
     if (!round.committed) {
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return true;
     }
-    record_commit(scheduler, queue, &round);
+    apply_round_result(scheduler, queue, &round);
     return true;
 }
 
@@ -444,7 +470,7 @@ void jobq__coordination_run(jobq__scheduler *scheduler)
         const size_t i = scheduler->active->indexes[k];
         const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
-        if (scheduler->coordination->queues[i].has_unadmitted_backlog)
+        if (scheduler->coordination->queues[i].must_block_ready_jobs)
             rc = block_ready_jobs(scheduler, i);
         if (rc < 0 || next_round_at(scheduler, i, store_now_ms) != store_now_ms)
             continue;

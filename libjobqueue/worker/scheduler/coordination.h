@@ -20,23 +20,24 @@ typedef struct {
     jobq_queue_status status;                  /* the latest that is known */
     int64_t reported_ms;                       /* monotonic time of that status */
     size_t demand;                             /* blocked jobs to admit in the next round */
-    uint8_t min_priority;                      /* of those; see jobq__queue_demand */
+    uint8_t min_priority;                      /* admit no job with a lower priority */
     int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
-    int64_t round_store_ms;      /* the store's clock at this worker's last commit; 0 = none */
-    int64_t timer_distance_ms;   /* from then to the next timer, or 0 */
-    int failures;                /* consecutive failed rounds */
-    int64_t retry_at_ms;         /* monotonic; no round runs before it */
-    bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */
+    int64_t round_store_ms;     /* store time of this worker's last successful round, or 0 */
+    int64_t timer_distance_ms;  /* from then to the next timer, or 0 */
+    int failures;               /* consecutive failed rounds */
+    int64_t retry_at_ms;        /* monotonic; no round runs before it */
+    bool must_block_ready_jobs; /* the queue has a limit, and ready jobs that must be blocked */
 } jobq__coordinated_queue;
 
 typedef struct jobq__coordination {
     jobq__coordinated_queue *queues; /* parallel to scheduler->queues */
     size_t last_found;               /* where the next search by name starts */
-    /* Monotonic. Until then a queue is backing off although the store reports work for it. */
+    /* Until this monotonic time, the worker polls instead of waiting on the store. A wait would end
+     * at once, because a queue needs a round that this worker is delaying. */
     int64_t poll_until_ms;
     int64_t last_fetch_ms; /* monotonic; 0 if all queues were polled since */
-    /* A job that has a priority and no group has become blocked or has freed a slot. The next round
-     * may admit one that goes before the fetched jobs. */
+    /* The next round may admit a job with a higher priority than the fetched ones, so it must not
+     * be put off for them. */
     bool expects_urgent_job;
     /* For the current exchange, in the order of its queues: */
     jobq_queue_status *reports;
@@ -55,7 +56,8 @@ void jobq__coordination_keep_active(jobq__scheduler *scheduler);
 /* Makes the exchange report the status of its queues. If a queue has blocked jobs that only await
  * an admission, the queues after it are omitted, because they must not overtake those jobs. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);
-/* Call for each settlement that the store has answered, before recording the exchange. */
+/* Schedules a round if the write for a job (its settlement) concerns the coordinator. Call it for
+ * each settlement that the store has answered, before jobq__coordination_record_exchange. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement);
@@ -69,8 +71,8 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
 /* Makes the next jobq__coordination_run block the ready jobs of a queue that has a limit. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name);
 
-/* Whether fetched jobs are waiting to be passed to children. Rounds then get at most a third of the
- * dispatcher's time, and each one handles the journal entries of several exchanges. */
+/* Whether fetched jobs are waiting to be passed to child processes. Rounds then get at most a third
+ * of this process's time, and each one handles the job outcomes of several exchanges. */
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler);
 /* Runs one round for each queue that needs it. If it fails, only that queue's rounds back off. */
 void jobq__coordination_run(jobq__scheduler *scheduler);

@@ -12,15 +12,19 @@
 #include "util/error.h"
 #include "worker/common/schedules.h"
 
-enum { PASS_INTERVAL_MS = 10000 }; /* or the option `sleep` if that is longer */
+/* The time between passes. The option `sleep` can lengthen it, but it never exceeds the time
+ * between lease renewals, which is a third of the lease. */
+enum { PASS_INTERVAL_MS = 10000 };
 
-/* A failure is not recorded as an outage. If only this operation fails, for example because of a
- * missing privilege, the worker can still run jobs. Returns false if the pass should end, because
- * the other schedules would wait for the store as well. */
+/* Stores the worker's i-th schedule, or restores it in a later pass. Returns false if the store is
+ * unreachable, which ends the pass.
+ *
+ * A failure is only logged, and not recorded as an outage. If only this operation fails, for
+ * example because of a missing privilege, the worker can still run jobs. */
 static bool store_schedule(jobq__scheduler *scheduler, size_t i)
 {
     const jobq_slice name = jobq__worker_schedule_name(scheduler->worker, i);
-    const bool restores = scheduler->declarations->has_stored;
+    const bool restores = scheduler->declarations->first_pass_done;
     const int rc = restores ? jobq__worker_restore_schedule(scheduler->worker, i)
                             : jobq__worker_store_schedule(scheduler->worker, i);
 
@@ -54,7 +58,7 @@ static bool is_pass_due(const jobq__scheduler *scheduler)
     if (atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART)
         return false;
     /* A worker that is stopping only completes its first pass. */
-    return !state->has_stored || scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+    return !state->first_pass_done || scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
 }
 
 void jobq__declarations_store(jobq__scheduler *scheduler)
@@ -68,12 +72,14 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
         return;
 
     for (bool is_reachable = true; is_reachable && state->next < count; state->next++) {
-        /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
+        /* Many schedules on a slow store must not delay the renewal of the worker's lease. The next
+         * call continues at state->next. */
         if (jobq__clock_mono_ms() >= scheduler->input.deadlines.renew_at_ms)
             return;
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         is_reachable = store_schedule(scheduler, state->next);
     }
-    *state = (jobq__declarations){
-        .has_stored = true, .pass_at_ms = scheduler->now_ms + jobq__min(renewal_ms, interval_ms)};
+    *state =
+        (jobq__declarations){.first_pass_done = true,
+                             .pass_at_ms = scheduler->now_ms + jobq__min(renewal_ms, interval_ms)};
 }

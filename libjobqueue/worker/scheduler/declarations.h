@@ -8,9 +8,9 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__declarations {
-    size_t next;        /* the next schedule of the current pass over all of them */
-    int64_t pass_at_ms; /* monotonic; when the next pass may begin */
-    bool has_stored;    /* the first pass is over */
+    size_t next;          /* the next schedule of the current pass over all of them */
+    int64_t pass_at_ms;   /* monotonic; when the next pass may begin */
+    bool first_pass_done; /* the first pass is over */
 } jobq__declarations;
 
 /* Continues the current pass, or begins one if it is due, unless the store is unavailable. */

@@ -5,20 +5,25 @@
  * is the children's free capacity plus the jobs that may be prefetched (prefetch.h). policy.c sizes
  * the next fetch from it, and assign.c asks jobq__demand_accepts which child can take a job.
  *
- * A "slot" in these comments is a child's capacity to run one job; child->slot is its shared
- * memory. An exclusive job runs alone in its child, and async jobs run concurrently. A write-ahead
- * is a store write that must precede a job's start (write_ahead.h).
+ * Terms:
+ * - child->slot is the child's shared memory.
+ * - An exclusive job runs alone in its child, so its concurrency is 1. Async jobs run concurrently.
+ * - A job is "queued" if it waits in a child behind the running ones.
+ * - A write-ahead is a store write that must precede a job's start (write_ahead.h). A job is
+ *   "planned" while a child keeps room for it during that write.
+ * - A "draining" child gets no more async jobs, so that it becomes empty for an exclusive job.
  */
 #include "worker/scheduler/demand.h"
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* A child that leaves a message unread for this long, with a free slot, counts as stuck. */
+/* A child that leaves a message unread for this long, with room for a job, counts as stuck. */
 enum { STUCK_MS = 100 };
 /* Jobs running longer than this are reported in the heartbeat. */
 enum { REPORT_RUNNING_MS = 1000 };
 
+/* Returns how many jobs the child can run at once, which depends on the jobs that it has. */
 size_t jobq__demand_concurrency(const jobq__child_state *child)
 {
     if (child->assigned.first)
@@ -67,6 +72,7 @@ static size_t max_queued(const jobq__scheduler *scheduler)
     return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
 }
 
+/* Whether the child can take the job, either to start it now or to queue it. */
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
                           const jobq__inflight *inflight)
 {
@@ -78,12 +84,14 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
         return false;
     if (load < child_concurrency)
         return load < concurrency;
-    /* A job whose handler is not resolved yet (resolve.h) comes back unstarted, so a job queued
-     * behind it would overtake it. */
+    /* The child is busy, so the job would be queued. If a job's handler is not known yet
+     * (resolve.h), the child only looks it up and sends the job back. A job queued behind it would
+     * overtake it. */
     if (inflight->delivery->policy.unresolved ||
         (child->assigned.last && child->assigned.last->delivery->policy.unresolved))
         return false;
-    /* The job would have to wait in the child. Exclusive and async jobs never share a child. */
+    /* A job with a write-ahead must start right after that write, and must not be overtaken
+     * meanwhile. Exclusive and async jobs never share a child. */
     if (inflight->delivery->write_ahead || child->planned > 0 ||
         (concurrency > 1) != (child_concurrency > 1))
         return false;
@@ -91,6 +99,8 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
            load < child_concurrency + max_queued(scheduler);
 }
 
+/* Logs the job's start in verbose mode. Once the job has run for REPORT_RUNNING_MS, this adds it to
+ * the next heartbeat, and copies it so that the memory of its fetch can be freed. */
 static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflight, int64_t ran_ms)
 {
     if (inflight->delivery->policy.unresolved) /* only the resolver is running */
@@ -108,7 +118,8 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
     }
 }
 
-/* Updates running_ms, and the list of running jobs for the heartbeat, from shared memory. */
+/* Reads the child's running jobs from shared memory. Sets running_ms to the age of the youngest, or
+ * to 0 if the child has room for another. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
@@ -140,11 +151,12 @@ bool jobq__child_is_live(const jobq__child_state *child)
            !atomic_load(&slot->exit_requested);
 }
 
-/* Whether the child has a free slot but has left its next message unread for too long, for example
- * because an event listener blocks. The jobs of a stuck child are revoked. If a listener is always
- * slow, every job would be revoked before it could start. The limit is therefore STUCK_MS plus
- * twice the time for which the child was last stuck. */
-static bool is_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
+/* Notes the child's progress in reading its messages, and returns whether it is stuck: it has room
+ * for a job but has left its next message unread for too long, for example because an event
+ * listener blocks. The jobs of a stuck child are taken back. If a listener is always slow, that
+ * would happen to every job before it could start. The limit is therefore STUCK_MS plus twice the
+ * time for which the child was last stuck. */
+static bool track_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__slot *slot = child->slot;
     const uint64_t tail = atomic_load(&slot->jobs.tail);
@@ -166,7 +178,7 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
     child->full = child->needs_wakeup = false;
     child->planned = 0;
     child->running_ms = 0;
-    child->stuck = is_live && is_stuck(scheduler, child);
+    child->stuck = is_live && track_stuck(scheduler, child);
     child->vetoed = is_live && atomic_load(&child->slot->vetoed);
     child->accepts_jobs = is_live && !child->stuck && !child->vetoed;
     child->standby = false;
@@ -174,6 +186,7 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
+/* The order in which set_standbys keeps children active. */
 enum { BUSY, RECYCLE_DUE, OTHER };
 
 static int standby_group(const jobq__child_state *child)
@@ -209,7 +222,7 @@ static void set_standbys(jobq__scheduler *scheduler)
 }
 
 /* Records the earliest end of a child's pause between jobs (the option `rest`). */
-static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *child)
+static void keep_earliest_rest_end(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     jobq__policy_input *input = &scheduler->input;
 
@@ -218,10 +231,10 @@ static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *chi
         input->fetch.rest_until_ms = child->rest_until_ms;
 }
 
-/* Returns how many jobs to fetch for the child's free slots: at most one more than the child
- * already has. A fetch cannot select async jobs, so filling all slots at once could reserve many
+/* Returns how many jobs to fetch for the child's free capacity: at most one more than the child
+ * already has. A fetch cannot select async jobs, so filling the capacity at once could reserve many
  * exclusive jobs, which this child cannot run together. */
-static size_t slots_to_fill(const jobq__child_state *child)
+static size_t jobs_wanted_by(const jobq__child_state *child)
 {
     const size_t count = child->assigned.count, child_concurrency = jobq__demand_concurrency(child);
 
@@ -230,9 +243,10 @@ static size_t slots_to_fill(const jobq__child_state *child)
     return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
 }
 
-/* Every write-ahead needs a store call, so prefetching uses those calls instead of adding its own.
- * If each of them refilled the prefetched jobs, jobs would be fetched a few at a time. To fetch in
- * larger batches, wait until the prefetched jobs have fallen to half of prefetch_left. */
+/* Whether to prefetch nothing for now, to save store calls for jobs with a write-ahead.
+ * - If no write-ahead is pending but the next job needs one, the fetch can share that later call.
+ * - If one is pending, the fetch shares its call only once the spare jobs have fallen to half of
+ *   prefetch_left (the unused allowance). Otherwise jobs would be fetched a few at a time. */
 static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t prefetch_left)
 {
     const jobq__inflight_list *prefetched = &scheduler->jobs->prefetched;
@@ -254,11 +268,13 @@ static void compute_demand(jobq__scheduler *scheduler)
         const jobq__child_state *child = &scheduler->children[i];
 
         prefetch_left -= (int64_t)jobq__demand_queued(child);
+        /* Just after this worker has returned jobs that waited too long, only empty children count,
+         * so that other workers can take those jobs. */
         if (!is_available(scheduler, child) ||
             (child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms))
             continue;
-        input->fetch.demand += (int64_t)slots_to_fill(child);
-        input->fetch.idle_children += slots_to_fill(child) > 0;
+        input->fetch.demand += (int64_t)jobs_wanted_by(child);
+        input->fetch.idle_children += jobs_wanted_by(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
     if (any_fast && prefetch_left > 0 &&
@@ -273,7 +289,8 @@ static bool is_vetoed(const jobq__scheduler *scheduler)
     size_t vetoed = 0, others = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        /* A failure does not make the queues count as empty. */
+        /* A listener that failed also stops new jobs. It is not counted, because a veto makes the
+         * queues count as empty, which may stop the worker. */
         vetoed += scheduler->children[i].vetoed &&
                   atomic_load(&scheduler->children[i].slot->vetoed) == JOBQ__VETO_REQUESTED;
         others += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
@@ -294,5 +311,5 @@ void jobq__demand_refresh(jobq__scheduler *scheduler)
     input->fetch.vetoed = is_vetoed(scheduler);
     input->fetch.rest_until_ms = 0;
     for (size_t i = 0; input->fetch.demand == 0 && i < scheduler->child_count; i++)
-        record_rest(scheduler, &scheduler->children[i]);
+        keep_earliest_rest_end(scheduler, &scheduler->children[i]);
 }

@@ -17,6 +17,8 @@ static char *put(char *p, const void *bytes, size_t n)
     return p + n;
 }
 
+/* Fills the fixed part of a message. The fields that end in _n are the lengths of the strings that
+ * follow it. A job has no `record` if the process that fetched it has crashed since. */
 void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -65,7 +67,7 @@ bool jobq__message_is_large(const jobq__inflight *inflight)
     return payload_size(inflight) > JOBQ__RING_BODY_MAX;
 }
 
-static size_t size_of(const jobq__inflight *inflight)
+static size_t size_in_ring(const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
     const jobq_record *record = inflight->record;
@@ -74,12 +76,14 @@ static size_t size_of(const jobq__inflight *inflight)
            record->header.n + (jobq__message_is_large(inflight) ? 0 : payload_size(inflight));
 }
 
+/* Sends a job to the child. Returns false if the ring is full, or if the job needs the overflow
+ * buffer and another job still occupies it. */
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
                          const jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;
     bool large = jobq__message_is_large(inflight);
-    const size_t n = size_of(inflight);
+    const size_t n = size_in_ring(inflight);
     jobq__job_message *message;
     char *p;
 
@@ -101,6 +105,8 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     if (large)
         atomic_store(&child->slot->overflow_used, (int64_t)payload_size(inflight));
 
+    /* Set the job's state before the child can see the message. The child starts a job only if it
+     * is still ASSIGNED, which lets the sender take it back until then. */
     atomic_store_explicit(&child->slot->states[inflight->delivery->number % JOBQ__SLOT_CAPACITY],
                           jobq__packed_state(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);

@@ -49,6 +49,8 @@ static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
     return &pending->bytes;
 }
 
+/* The message is a jobq__job_message, followed by the job's strings (encode.h), the event's name
+ * and data, and the job's body. A body that is too large for the ring is left out. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error)
@@ -100,22 +102,25 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
     jobq__buf_free(&fields);
 }
 
-/* To preserve order, a child with unread events also receives the next ones. */
-static bool is_still_reading(const jobq__scheduler *scheduler)
+/* Whether the child that received the last event is alive, which each of the four flags implies,
+ * and has not yet read its ring up to the end of that event. */
+static bool last_child_has_unread_events(const jobq__scheduler *scheduler)
 {
     const jobq__child_state *child = scheduler->events->listener;
 
     return child && (child->accepts_jobs || child->stuck || child->vetoed || child->standby) &&
-           (int64_t)(scheduler->events->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
+           (int64_t)(scheduler->events->last_event_end - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
-/* Prefers the child with unread events, then the least loaded child without a long-running job,
- * then a child on standby. */
-static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
+/* Returns the child for the next event, or NULL if the event must wait. In order of preference:
+ * - the child that still has unread events, so that events stay in order;
+ * - the least loaded child without a long-running job, even if it refuses new jobs (`vetoed`);
+ * - an empty child on standby, which is a surplus child that receives no jobs. */
+static jobq__child_state *choose_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *best = NULL;
 
-    if (is_still_reading(scheduler))
+    if (last_child_has_unread_events(scheduler))
         return scheduler->events->listener;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
@@ -172,7 +177,7 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
     memcpy(p, bytes->p, bytes->n);
     jobq__ring_publish(&child->slot->jobs, bytes->n);
     scheduler->events->listener = child;
-    scheduler->events->listener_head = atomic_load(&child->slot->jobs.head);
+    scheduler->events->last_event_end = atomic_load(&child->slot->jobs.head);
     jobq__slot_wake(child->slot);
     return true;
 }
@@ -181,7 +186,7 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
 void jobq__event_queue_deliver(jobq__scheduler *scheduler)
 {
     while (scheduler->events->first) {
-        jobq__child_state *child = choose_listener(scheduler);
+        jobq__child_state *child = choose_child(scheduler);
 
         if (!child)
             return;

@@ -19,10 +19,11 @@ typedef struct jobq__pending_event {
 typedef struct jobq__event_queue {
     jobq__pending_event *first, *last;
     size_t count;
-    jobq__child_state *listener; /* received the last event, which ends at listener_head */
-    uint64_t listener_head;
+    jobq__child_state *listener; /* the child that received the last event, or NULL */
+    uint64_t last_event_end;     /* the position after that event in the child's ring buffer */
 } jobq__event_queue;
 
+/* Sends the waiting events to children, as far as those can take them. */
 void jobq__event_queue_deliver(jobq__scheduler *scheduler);
 /* Whether an event is waiting for a child, or may follow from a job whose child is exiting. */
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler);

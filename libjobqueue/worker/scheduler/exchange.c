@@ -11,6 +11,9 @@
  *    the hook queues, whose jobs run the `failed` callbacks of dead jobs.
  * 3. Call the store.
  * 4. Report and free the settled jobs, and pass the fetched ones to accept.c.
+ *
+ * A "rescued" job was requeued because its worker died. Setting reconcile->needed makes the worker
+ * compare its jobs with those that the store has reserved for it (reconcile.h).
  */
 #include "worker/scheduler/exchange.h"
 
@@ -37,13 +40,14 @@ enum { SETTLE_BYTES = 4 << 20 /* result bytes per exchange; one job may exceed i
 
 /* These errors guarantee that no settlement was applied. After other errors, the worker must
  * compare its jobs with the store's reservations (reconcile.h). */
-static bool is_outcome_known(int rc)
+static bool is_definite_failure(int rc)
 {
     return rc == JOBQ_EBUSY || rc == JOBQ_ETIMEOUT || rc == JOBQ_ECONNECT || rc == JOBQ_ECONF ||
            rc == JOBQ_ENOMEM;
 }
 
-/* Returns false if a settlement that is due has to wait for a later exchange. */
+/* Fills scheduler->settlements from the ended jobs, and sets *count_out. Returns false if a
+ * settlement that is due has to wait for a later exchange. */
 static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
 {
     jobq__inflight *inflight = scheduler->jobs->ended.first;
@@ -58,7 +62,8 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
             break;
         if (!jobq__settlement_prepare(scheduler, inflight, &scheduler->settlements->items[n]))
             break;
-        /* Without memory for its failure hook, the job waits for a later exchange. */
+        /* A dead job is stored together with the job that runs its `failed` callback. If memory ran
+         * out while that was built, both wait for a later exchange. */
         if (jobq__hooks_is_needed(scheduler, inflight) &&
             !scheduler->settlements->items[n].failure_hook)
             break;
@@ -68,7 +73,8 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
     return !inflight;
 }
 
-/* Returns true if a job became ready again. Unconfirmed settlements wait for the next exchange. */
+/* Handles the store's replies to the first n settlements. Those without a reply are sent again in
+ * the next exchange. Returns true if a job became ready again. */
 static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
 {
     bool requeued = false;
@@ -92,12 +98,13 @@ static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
     return requeued;
 }
 
+/* Enters the fetched jobs in the job table, and returns their number. */
 static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
-    jobq__members_check(scheduler, fetch);
-    fetch->jobs++; /* keeps the batch alive during the loop */
+    jobq__members_check(scheduler, fetch); /* finds the jobs of stopped chains and batches */
+    fetch->jobs++;                         /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
@@ -113,8 +120,9 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     return n;
 }
 
-/* Selects the active queues if the exchange will fetch or report their status. Its settlements can
- * create work that the store does not know of yet, so their queues are kept. */
+/* In a worker with very many queues, selects those that are worth asking about (active.h), unless
+ * the exchange will neither fetch nor poll their status. The queues of ended jobs are included,
+ * because settling a job can create work there. Returns 0 or an error code. */
 static int select_queues(jobq__scheduler *scheduler, int64_t want)
 {
     const int64_t status_at_ms = scheduler->input.deadlines.status_at_ms;
@@ -133,10 +141,11 @@ static int select_queues(jobq__scheduler *scheduler, int64_t want)
                                /* is_fetch */ want > 0 && !scheduler->input.hooks.is_fetching);
 }
 
-/* Fetches up to `want` jobs, of which `want_rescued` may have been requeued after their worker
- * died. input.hooks.is_fetching selects the hook queues instead of the ordinary ones. */
-static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
-                    int64_t want_rescued)
+/* Fills *exchange with the settlements, and with a request for up to `want` jobs, of which
+ * `want_rescued` may be rescued ones. input.hooks.is_fetching selects the hook queues instead of
+ * the ordinary ones. */
+static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
+                          int64_t want_rescued)
 {
     size_t max = scheduler->jobs->unused.count;
 
@@ -144,7 +153,8 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
                                 .lease_ms = scheduler->settings->lease_ms,
                                 .settle = scheduler->settlements->items,
                                 .skip_locked = true};
-    /* Fetched hooks run first, so a start that is recorded now would have to be withdrawn. */
+    /* Starts are recorded only if all due settlements fit into this call. They are not recorded in
+     * a fetch from the hook queues, because the fetched jobs would run first. */
     if (build_settlements(scheduler, &exchange->settle_count) &&
         !(want > 0 && scheduler->input.hooks.is_fetching))
         jobq__write_ahead_attach(scheduler, exchange);
@@ -162,13 +172,15 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
     exchange->want = (size_t)want < max ? (size_t)want : max;
     exchange->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
+    /* Asking whether the fetch skipped locked jobs may cost a query. It is needed only if an empty
+     * result could make the worker exit, or stop looking for a `failed` callback. */
     exchange->want_skipped_locked =
         scheduler->input.limits.stop_when_empty ||
         scheduler->input.limits.stop_when_empty_for_ms > 0 ||
         (scheduler->input.hooks.is_fetching && scheduler->input.hooks.pending);
 }
 
-static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
+static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
@@ -179,7 +191,9 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
         return rc;
     jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
 
-    /* The jobs are reserved now, so a failure below leaves reservations that nothing tracks. */
+    /* The first call fetches again if a push from an application's transaction may replace a
+     * fetched job. The second marks the jobs that a pause or limit keeps from starting. The jobs
+     * are reserved now, so a failure below leaves reservations that nothing tracks. */
     rc = jobq__deferred_refetch(scheduler->store, exchange);
     if (rc >= 0)
         rc = jobq__match_rules(scheduler->store, exchange);
@@ -188,15 +202,17 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
     return rc;
 }
 
-static int fail_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange,
-                         jobq__fetch_batch *fetch, int rc)
+/* Starts the outage backoff, completes the settlements that the store did confirm, and marks those
+ * that it may have applied. Returns rc. */
+static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
+                          jobq__fetch_batch *fetch, int rc)
 {
     jobq__jobs_release_batch(scheduler, fetch);
     jobq__outage_record_failure(scheduler, rc);
     /* A fetch that timed out may still have reserved jobs. */
-    if (!is_outcome_known(rc) || (exchange->want > 0 && rc == JOBQ_ETIMEOUT))
+    if (!is_definite_failure(rc) || (exchange->want > 0 && rc == JOBQ_ETIMEOUT))
         scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
-    for (size_t i = 0; !is_outcome_known(rc) && i < exchange->settle_count; i++)
+    for (size_t i = 0; !is_definite_failure(rc) && i < exchange->settle_count; i++)
         if (scheduler->settlements->items[i].result == JOBQ__UNCONFIRMED &&
             !jobq__settlement_is_interim(&scheduler->settlements->items[i]))
             scheduler->settlements->jobs[i]->maybe_settled = true;
@@ -225,9 +241,11 @@ static void promote_before_starting(jobq__scheduler *scheduler)
         jobq__jobs_requeue_prefetched(scheduler);
 }
 
-/* `more_queues` means that the fetch left out queues that should now be fetched from. */
-static void record_ordinary_fetch(jobq__scheduler *scheduler, const jobq_exchange *exchange,
-                                  size_t fetched, bool more_queues)
+/* After a fetch from the ordinary queues: notes whether they are empty, and requests the fetches
+ * that must follow. `more_queues` means that the fetch left out queues that should now be fetched
+ * from. */
+static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exchange,
+                            size_t fetched, bool more_queues)
 {
     /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
     scheduler->input.hooks.poll |=
@@ -237,14 +255,15 @@ static void record_ordinary_fetch(jobq__scheduler *scheduler, const jobq_exchang
     jobq__active_record_fetch(scheduler, fetched);
     if (more_queues)
         jobq__scheduler_request_fetch(scheduler);
-    jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
+    jobq__peers_delay_empty_exit(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
     jobq__reconcile_request_if_idle(scheduler);
 }
 
 static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
-    const bool resends = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
+    /* Settlements that met a database lock are postponed until resend_at_ms. */
+    const bool includes_postponed = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
     jobq_exchange exchange;
     size_t fetched;
     bool requeued, more_queues;
@@ -254,19 +273,19 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
         return jobq__outage_record_failure(scheduler, jobq__error_nomem());
 
     jobq__progress_store_before_retries(scheduler);
-    prepare(scheduler, &exchange, want, want_rescued);
+    build_request(scheduler, &exchange, want, want_rescued);
     jobq__weights_prepare(scheduler, &exchange);
     jobq__coordination_prepare(scheduler, &exchange);
     exchange.out = &fetch->batch;
 
-    rc = run_exchange(scheduler, &exchange);
+    rc = call_store(scheduler, &exchange);
     if (rc < 0)
-        return fail_exchange(scheduler, &exchange, fetch, rc);
+        return handle_failure(scheduler, &exchange, fetch, rc);
 
     jobq__outage_record_success(scheduler, exchange.now_ms);
     jobq__control_record_version(scheduler, exchange.control_version);
     requeued = complete_settlements(scheduler, exchange.settle_count);
-    jobq__settlement_schedule_resend(scheduler, resends);
+    jobq__settlement_schedule_resend(scheduler, includes_postponed);
     jobq__weights_record_exchange(scheduler, &exchange);
     more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
     fetched = accept_all(scheduler, fetch);
@@ -279,11 +298,11 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
         jobq__hooks_record_poll(scheduler, &exchange, fetched);
         jobq__hooks_load_dead_jobs(scheduler);
     } else if (exchange.want > 0) {
-        record_ordinary_fetch(scheduler, &exchange, fetched, more_queues);
+        plan_next_fetch(scheduler, &exchange, fetched, more_queues);
     }
     if (requeued) { /* requeued jobs are ready again */
         scheduler->input.fetch.store_empty = false;
-        scheduler->active->reuse_until_ms = 0;
+        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
     }
 
     if (fetched > 0 && reveals_overdue_jobs(scheduler, &exchange))
@@ -301,6 +320,9 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
                   : settle_and_fetch(scheduler, want, want_rescued);
 }
 
+/* In a worker without children: releases the job's unique key and reports its start to its rate
+ * limit, where needed, with one exchange each. Returns true if the job may start, and false if a
+ * write failed or the job was ended meanwhile. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const bool reports_start = jobq__write_ahead_missing(inflight) & JOBQ__WRITE_AHEAD_RATE;
@@ -315,7 +337,8 @@ bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *infl
             jobq__write_ahead_missing(inflight) == missing)
             return false;
     }
-    /* The report wakes no other worker, and this one is about to be blocked by the handler. */
+    /* The coordinator, which applies rate limits, must process the reported start. Run it now,
+     * because no other worker is woken for that, and the handler is about to block this one. */
     if (reports_start)
         jobq__coordination_run(scheduler);
     return inflight->phase == JOBQ__INFLIGHT_PREFETCHED;

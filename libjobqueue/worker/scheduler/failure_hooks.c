@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Polls for failure-hook jobs, retries them and logs their failures. Such a job runs the `failed`
- * callback of a dead job, and is inserted into an internal queue by the settlement (the store
- * write) that marks the job dead. A delayed retry becomes ready when maintenance "promotes" it.
+ * Schedules failure hooks. A hook is an internal job that runs the `failed` callback of a dead job.
+ * The store write that marks a job dead also inserts its hook, into a separate hook queue. This
+ * file decides when to poll those queues, retries hooks and logs their failures.
+ *
+ * It controls the scheduler's loop through two flags in scheduler->input.hooks. `poll` requests a
+ * fetch from the hook queues. `pending` says that a hook of this worker may not have run yet, which
+ * delays an exit on empty queues or at a job limit.
+ *
+ * A job's `disposition` is what the retry policy decided, and its `status` is the store's reply to
+ * writing that. A delayed retry becomes ready when the store's maintenance "promotes" it.
  */
 #include "worker/scheduler/failure_hooks.h"
 
@@ -53,6 +60,8 @@ void jobq__hooks_free(jobq__scheduler *scheduler)
     jobq__free(scheduler->hooks->watched);
 }
 
+/* Returns the queues on which an idle worker waits: the *count queues of `served`, followed by all
+ * hook queues. Updates *count. */
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,
                                     size_t *count)
 {
@@ -83,13 +92,15 @@ bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__infligh
            (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
 }
 
+/* Whether the job's outcome was stored, or may have been because the reply was lost. */
 static bool may_be_stored(const jobq__inflight *inflight)
 {
     return inflight->status == 0 || inflight->status == JOBQ_EUNKNOWN;
 }
 
-/* When many jobs die in a row, one poll fetches the hooks of all that died since the last one. */
-void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+/* Requests a poll if storing the job's outcome has inserted a hook. A busy worker delays it, so
+ * that one poll fetches the hooks of many jobs that die in a row. */
+void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const int64_t poll_at_ms = scheduler->hooks->polled_ms + BUSY_POLL_MS;
     const bool is_busy = scheduler->jobs->prefetched.count + scheduler->jobs->assigned > 0;
@@ -107,7 +118,8 @@ void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *
 
 void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy)
 {
-    /* A short timeout suits the job's own work, but not reporting its failure. 0 is no limit. */
+    /* The hook gets the longer of the job's and the worker's timeout, where 0 is unlimited. A short
+     * timeout that suits the job may not suffice for reporting its failure. */
     const int64_t worker_ms = scheduler->settings->timeout_ms;
 
     if (policy->timeout_ms > 0 && (worker_ms == 0 || worker_ms > policy->timeout_ms))
@@ -121,7 +133,8 @@ void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *poli
                              .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
 }
 
-/* Adds the memory that the dead job takes to `*bytes`. */
+/* Reads the hook's dead job into hook->dead_job, unless it is too large to pass to a child. Adds
+ * its size to *bytes. Returns 0 or an error code. */
 static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_t *bytes)
 {
     jobq_info *dead = NULL;
@@ -140,9 +153,9 @@ static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_
     return 0;
 }
 
-/* A failure ends the loop, so that an outage costs one timeout. The children then load the
- * remaining jobs themselves and report the error. They also load the jobs that exceed the limit on
- * prefetched bytes, which the fetch applied only to the small bodies of the hooks. */
+/* Reads the dead jobs of the fetched hooks, so that child processes need no store connection for
+ * that. It stops at JOBQ__PREFETCH_BYTES, and at the first error so that an outage costs only one
+ * timeout. The children load the remaining jobs themselves. */
 void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 {
     size_t bytes = 0;
@@ -162,7 +175,8 @@ void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
-/* Tracks only the latest retry. Earlier ones are found when maintenance promotes them. */
+/* Schedules a poll for a hook that will be retried after delay_ms. Only the latest retry has a
+ * timer. Earlier ones are found when maintenance promotes them. */
 static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
 {
     const int64_t at_ms = scheduler->now_ms + delay_ms + PROMOTION_MS;
@@ -173,7 +187,8 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
     scheduler->hooks->retry_pending = true;
 }
 
-/* The previous dispatcher's timers are lost, so assume that a retry is pending. */
+/* Called when this process replaces one that crashed. Its timers are lost, so assume that a retry
+ * is pending. */
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
     scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
@@ -183,7 +198,7 @@ void jobq__hooks_recover(jobq__scheduler *scheduler)
 /* Called after a poll at or past the time when a hook's retry was due. If the store has due delayed
  * jobs that maintenance has not yet made ready (promotion_due), the retry may be one of them, so
  * keep polling for up to PROMOTION_MAX_MS. Otherwise stop waiting for it. */
-static void handle_empty_poll(jobq__scheduler *scheduler, bool promotion_due)
+static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool promotion_due)
 {
     if (promotion_due && scheduler->hooks->give_up_ms == 0)
         scheduler->hooks->give_up_ms = scheduler->now_ms + PROMOTION_MAX_MS;
@@ -193,6 +208,8 @@ static void handle_empty_poll(jobq__scheduler *scheduler, bool promotion_due)
         scheduler->hooks->retry_pending = false;
 }
 
+/* After a fetch from the hook queues, decides whether and when to poll again. retry_due_ms is 0
+ * once the timer of a pending retry has fired. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
@@ -203,9 +220,11 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
     if (exchange->skipped_locked)
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
     else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
-        handle_empty_poll(scheduler, promotion_due);
+        continue_or_end_retry_wait(scheduler, promotion_due);
 }
 
+/* Whether a finished job will become dead and get a hook. To find out, this applies the retry
+ * policy to the job, if that has not happened yet. */
 static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job || inflight->outcome == JOBQ_OUTCOME_DONE ||
@@ -215,7 +234,7 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return jobq__hooks_is_needed(scheduler, inflight);
 }
 
-/* Whether a finished job that is settled only after its child exits will insert a hook. */
+/* Whether a finished job whose outcome is stored only after its child exits will get a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; scheduler->jobs->ran > 0 && i < scheduler->child_count; i++)
@@ -241,6 +260,7 @@ static bool expects_hook(jobq__scheduler *scheduler)
     return expects_hook_after_exit(scheduler);
 }
 
+/* Returns true, and resets the timer to 0 (unset), if it is due. */
 static bool consume_timer(const jobq__scheduler *scheduler, int64_t *at_ms)
 {
     const bool due = *at_ms && scheduler->now_ms >= *at_ms;
@@ -267,8 +287,7 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
         input->hooks.pending = false;
 }
 
-/* The disposition is what the retry policy decided. A hook that would become a dead job is
- * completed instead, and the store keeps no record of it. */
+/* A hook that would become a dead job is completed instead, and the store keeps no record of it. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
     if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)
@@ -329,7 +348,7 @@ static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight
         (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
 
-static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static void expect_and_log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (jobq__inflight_lacks_handler(inflight)) /* this worker cannot run it */
         return;
@@ -338,13 +357,14 @@ static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *infli
         log_retry(scheduler, inflight);
 }
 
-/* After a rejected settlement the hook may be ready again, so the queues are polled. */
+/* Handles the store's reply to a hook's own outcome. If the write was rejected or has requeued the
+ * hook, the hook may be ready again, so the queues are polled. */
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)
         scheduler->input.hooks.poll = true;
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
-        record_retry(scheduler, inflight);
+        expect_and_log_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)
         log_abandoned(scheduler, inflight);
 }

@@ -29,16 +29,19 @@ void jobq__hooks_free(jobq__scheduler *scheduler);
 /* Replaces the dead job's retry policy with the one for hooks. */
 void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy);
 /* Schedules a poll if marking the job dead inserted a hook job. */
-void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight);
+void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Call in a process that replaces a crashed one, to find the hooks which that one was expecting. */
 void jobq__hooks_recover(jobq__scheduler *scheduler);
 /* Loads the dead jobs of the fetched hooks, so that the children need no connection for that. */
 void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler);
 /* Records the result of a fetch from the hook queues. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched);
+/* Tells the scheduling policy (scheduler->input) when to poll, and whether hooks are pending. */
 void jobq__hooks_update_input(jobq__scheduler *scheduler);
 /* Discards a hook that has failed permanently, so that it never becomes a dead job. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight);
+/* Call when the store has replied to a hook's own outcome. Logs a failure and expects the retry. */
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 /* Returns `served` followed by the hook queues, and updates `count`. */
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,

@@ -2,6 +2,10 @@
  *
  * Registers the worker in the store and renews its lease (its time-limited claim to its jobs). Each
  * renewal also lists the running jobs, which count as crashed if the lease expires.
+ *
+ * A renewal also carries the status that operators see: memory, child processes and current jobs.
+ * An "inline" worker has no children and runs handlers itself. In other workers, the master process
+ * supervises the children, and child->slot is a child's shared memory.
  */
 #include "worker/scheduler/heartbeat.h"
 
@@ -51,7 +55,8 @@ static jobq_slice slice_of(const jobq__buf *buf)
 
 /* ---- the status (core/worker_status.h) ------------------------------------------------------- */
 
-/* An inline worker sends a heartbeat for every job, so a recent measurement is reused. */
+/* Returns the resident bytes of this process and the children. An inline worker sends a heartbeat
+ * for every job, so a recent measurement is reused. */
 static int64_t measure_memory(const jobq__scheduler *scheduler)
 {
     jobq__heartbeat_state *heartbeat = scheduler->heartbeat;
@@ -69,7 +74,9 @@ static int64_t measure_memory(const jobq__scheduler *scheduler)
     return heartbeat->memory_bytes;
 }
 
-/* `started_ms` is on the monotonic clock. A handler can corrupt it, as it is in shared memory. */
+/* Adds a job to the status, unless it is an internal one that runs a `failed` callback. `step` is
+ * the named part of its handler that is running, if any. `started_ms` is monotonic. It is checked
+ * because it comes from shared memory, which a handler can corrupt. */
 static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_status *status,
                             const jobq__delivery *delivery, int64_t started_ms, int64_t pid,
                             jobq_running_step step)
@@ -87,7 +94,7 @@ static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_statu
         .started_at_ms = delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms)};
 }
 
-/* `steps` provides the memory for the step of each job of the status. */
+/* Adds the child's running jobs to the status. status->jobs[i].step points into steps[i]. */
 static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_status *status,
                               const jobq__child_state *child, jobq__step_report *steps)
 {
@@ -141,7 +148,7 @@ static void update_status(jobq__scheduler *scheduler, const jobq__inflight *curr
 
 /* The worker's lease expired and its jobs were requeued for other workers, so it can no longer
  * acknowledge any of them. */
-static void lose_all(jobq__scheduler *scheduler)
+static void mark_all_jobs_lost(jobq__scheduler *scheduler)
 {
     jobq__logger_error(scheduler->logger,
                        "the lease of worker %s expired; other workers will run its jobs",
@@ -151,7 +158,8 @@ static void lose_all(jobq__scheduler *scheduler)
             jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
 }
 
-static int fail_renewal(jobq__scheduler *scheduler, int rc)
+/* Starts or continues an outage, and notes whether only renewals have failed in it. Returns rc. */
+static int handle_failed_renewal(jobq__scheduler *scheduler, int rc)
 {
     const bool renewals_only =
         scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only;
@@ -164,7 +172,7 @@ static int fail_renewal(jobq__scheduler *scheduler, int rc)
 
 /* A successful renewal ends an outage only if nothing but renewals had failed. Otherwise the
  * backoff continues for the other calls, and `renewable` exempts further renewals from it. */
-static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
+static void handle_successful_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
     if (scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only) {
         jobq__outage_record_success(scheduler, store_ms);
@@ -174,12 +182,15 @@ static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
     scheduler->input.outage.renewable = true;
 }
 
+/* Renews the lease for lease_ms. `current` is the job that an inline worker is running or about to
+ * run, or NULL. Returns 0, JOBQ_ELEASE if the store had no lease for the worker and has started a
+ * new one, or the store's error. */
 int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
                          const jobq__inflight *current)
 {
     jobq_renewal renewal = {
         .worker = scheduler->id, .lease_ms = lease_ms, .running = scheduler->write_ahead->running};
-    bool first = !scheduler->registered;
+    const bool is_registration = !scheduler->registered;
     int rc;
 
     renewal.running_count = jobq__write_ahead_list_running(scheduler);
@@ -198,9 +209,9 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
     if (rc < 0 && rc != JOBQ_ELEASE)
-        return fail_renewal(scheduler, rc);
+        return handle_failed_renewal(scheduler, rc);
 
-    succeed_renewal(scheduler, renewal.now_ms);
+    handle_successful_renewal(scheduler, renewal.now_ms);
     if (rc == 0)
         jobq__control_record_version(scheduler, renewal.control_version);
     scheduler->registered = true;
@@ -210,8 +221,8 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
         scheduler->input.deadlines.renew_at_ms =
             scheduler->now_ms + jobq__max(scheduler->input.lease_ms / 3, 1);
 
-    if (rc == JOBQ_ELEASE && !first)
-        lose_all(scheduler);
+    if (rc == JOBQ_ELEASE && !is_registration)
+        mark_all_jobs_lost(scheduler);
     else if (rc == 0)
         jobq__reconcile_compare_counts(scheduler, renewal.reserved);
     return rc;

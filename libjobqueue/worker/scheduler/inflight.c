@@ -72,6 +72,8 @@ void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded)
     inflight->result_data = jobq__slice(inflight->own_result, inflight->own_result ? encoded.n : 0);
 }
 
+/* A revision is a change that the handler requests for the job's retry, such as a new payload. A
+ * job that is retried has no result, so the two share result_data. */
 jobq_slice jobq__inflight_revision(const jobq__inflight *inflight)
 {
     return jobq__outcome_takes_revision(inflight->outcome) ? inflight->result_data

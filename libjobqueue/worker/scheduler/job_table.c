@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Allocates in-flight jobs (reserved, but not yet acknowledged) and moves them between the phases
- * that inflight.h describes. A job's `delivery` is the part of it that is in shared memory, so that
- * it survives a crash of the dispatcher process. A child's `slot` is that child's shared memory.
- * "Hook" jobs run the `failed` callbacks of dead jobs.
+ * Keeps the table of in-flight jobs, which this worker has reserved, and moves them between phases:
+ * PREFETCHED (waiting here), ASSIGNED (sent to a child process), ENDED (the outcome is known) and
+ * FREE (the outcome is stored, or "settled").
+ *
+ * Terms:
+ * - The dispatcher is the process that runs this code. It is replaced if it crashes.
+ * - A job's `delivery` is the part of it that is in shared memory and survives such a crash.
+ * - child->slot is a child's shared memory, and delivery->slot is the index of the job's child.
+ * - A "hook" job runs the `failed` callback of a dead job.
+ * - A fetch batch owns the memory of the jobs of one fetch, and counts them in `jobs`.
  */
 #include "worker/scheduler/job_table.h"
 
@@ -84,7 +90,7 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
     inflight->delivery = delivery;
     inflight->progress = progress;
     jobq__buf_reset(&inflight->progress);
-    inflight->delay_ms = inflight->ran_us = -1;
+    inflight->delay_ms = inflight->ran_us = -1; /* no delay requested, and not run */
     return inflight;
 }
 
@@ -150,7 +156,9 @@ void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_unassign(scheduler, inflight);
 }
 
-static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* Removes the job from the list and the counters of its current phase. Progress that has not been
+ * written yet is no longer written periodically ("dirty"), but with the outcome ("unsaved"). */
+static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
         jobq__inflight_list_remove(&scheduler->jobs->prefetched, inflight);
@@ -172,7 +180,7 @@ static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight
 
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome)
 {
-    unlink_inflight(scheduler, inflight);
+    leave_phase(scheduler, inflight);
     inflight->phase = JOBQ__INFLIGHT_ENDED;
     inflight->outcome = outcome;
     if (inflight->ended_mono_ms == 0)
@@ -186,6 +194,8 @@ void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler)
         jobq__jobs_end(scheduler, scheduler->jobs->prefetched.first, JOBQ_OUTCOME_UNSTARTED);
 }
 
+/* Handles a job that is no longer reserved for this worker. An unstarted one is dropped. A running
+ * one is flagged, so that its handler can notice. */
 void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child = child_of(scheduler, inflight);
@@ -202,8 +212,8 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
     }
 }
 
-/* Call before freeing the delivery. Otherwise a dispatcher crash could leave the overflow buffer
- * occupied forever. */
+/* Lets the child reuse its overflow buffer, which holds one large result. Call this before freeing
+ * the delivery. Otherwise a dispatcher crash could leave the buffer occupied forever. */
 static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__slot *slot = child_of(scheduler, inflight)->slot;
@@ -213,7 +223,8 @@ static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__
     jobq__slot_wake(slot); /* the child may be waiting for the buffer */
 }
 
-/* Returns false if memory ran out. */
+/* Makes *bytes point to a heap copy in *own, unless it does already. Returns false if memory ran
+ * out. */
 static bool copy_unless_owned(jobq_slice *bytes, char **own)
 {
     if (bytes->n == 0 || bytes->p == *own)
@@ -225,8 +236,11 @@ static bool copy_unless_owned(jobq_slice *bytes, char **own)
     return *own != NULL;
 }
 
-/* A child cannot reuse its result buffers, or be replaced, while an unsettled job refers to them.
- * The outcome therefore moves to the delivery, where a new dispatcher would find it. */
+/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock.
+ *
+ * A child cannot reuse its result buffers, or be replaced, while a job refers to them
+ * (counted_in_child). The error and result are therefore copied to the heap, and the outcome to the
+ * delivery, where a new dispatcher would find it. If memory runs out, they stay in the child. */
 void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
@@ -238,7 +252,8 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
         !copy_unless_owned(&inflight->result_data, &inflight->own_result))
         return;
 
-    /* Another dispatcher would not have the revision, so it must repeat the attempt. */
+    /* A new payload for the retry (a "revision") is only on the heap, and would be lost in a crash.
+     * STOPPED makes a new dispatcher repeat the attempt instead. */
     delivery->postponed.outcome =
         jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
     delivery->postponed.delay_ms = inflight->delay_ms;
@@ -254,7 +269,7 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    unlink_inflight(scheduler, inflight);
+    leave_phase(scheduler, inflight);
     scheduler->jobs->postponed -= inflight->postponed;
     scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
     if (inflight->marked_running)
@@ -280,9 +295,9 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 /* ---- state of one job ------------------------------------------------------------------------ */
 
-/* Only counts the job locally. jobq__jobs_drop adds it to the shared counter jobs_run later, when
- * the job is settled. If the dispatcher crashes before that, its replacement reads the job's result
- * again and would otherwise count the job twice. */
+/* Counts the job towards max_jobs, but only locally. jobq__jobs_drop adds it to the shared counter
+ * jobs_run when the job is settled. If the dispatcher crashes before that, its replacement reads
+ * the job's result again and would otherwise count the job twice. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job)
@@ -291,6 +306,8 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->ran++;
 }
 
+/* Applies the retry policy, once, and saves its decision (done, retry, dead, ...) in
+ * inflight->disposition. For a job without a handler, this may read the store. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -319,7 +336,8 @@ void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *infli
     inflight->marked_running = false;
 }
 
-/* A done statement is SQL that completes the job in the application's own transaction. */
+/* Whether the handler has asked for a done statement, which is SQL that completes the job in the
+ * application's own transaction. While the job runs, only its child's shared memory shows that. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__slot *slot =
@@ -356,6 +374,8 @@ void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fet
     scheduler->jobs->free_batches = fetch;
 }
 
+/* Copies a running job into a batch of its own, so that it does not keep the other jobs of its
+ * fetch in memory. Does nothing if memory runs out. */
 void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;

@@ -27,6 +27,8 @@ typedef struct jobq__job_table {
     bool running_list_is_stale;
 } jobq__job_table;
 
+/* Creates n entries. Each borrows one of `deliveries`, the part of a job that is in shared
+ * memory. */
 int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n);
 void jobq__jobs_free(jobq__scheduler *scheduler);
 size_t jobq__jobs_count(const jobq__scheduler *scheduler); /* in any phase but FREE */
@@ -43,9 +45,12 @@ void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Likewise, but does nothing if the child has already started the job. */
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Moves a job to ENDED. A later store call writes its outcome. */
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome);
-/* Marks an ended job as postponed, and frees what it occupies in its child. */
+/* Marks an ended job whose outcome cannot be stored yet, and frees what it occupies in its
+ * child. */
 void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Ends all prefetched jobs as unstarted, so that they go back to their queues. */
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler);
 /* Drops an unstarted job whose lease is lost, or notifies the handler of a running one. */
 void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight);
@@ -62,6 +67,7 @@ void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *infli
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler,
                                    const jobq__inflight *inflight);
 
+/* Returns an empty batch for the records of one fetch, or NULL if memory runs out. */
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler);
 void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
 /* Copies the job out of its fetch batch, so that a long job does not keep the batch in memory. */

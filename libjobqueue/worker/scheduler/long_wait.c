@@ -24,10 +24,10 @@
 
 enum {
     CHECKS_PER_PERIOD = 4,
-    PERIODS_PER_REPORT = 5,
+    PERIODS_PER_REPORT = 5, /* the minimum time between two reports for a queue */
     CHECK_INTERVAL_MAX_MS = 15000,
-    QUEUES_PER_ROUND = 8, /* jobs are dispatched between rounds */
-    CLAIM_MS = 1000,
+    QUEUES_PER_TICK = 8, /* jobs are dispatched between ticks */
+    LOCK_MS = 1000,      /* when the lock on the stored report times expires */
     SPARE_CHILD_AFTER_MS = 1000
 };
 
@@ -54,8 +54,9 @@ static int64_t age_of(const jobq__scheduler *scheduler, const jobq_record *recor
     return age_ms > 0 ? age_ms : 0;
 }
 
-/* Returns the wait of the first job in a state, 0, or an error code. This lists one job instead of
- * reading the queue's statistics, which take longer the more jobs there are. */
+/* Returns the wait of the queue's first job in `state`, 0 if there is none, or a negative error
+ * code. This lists one job instead of reading the queue's statistics, which take longer the more
+ * jobs there are. */
 static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, uint8_t state)
 {
     jobq_list_params list = {
@@ -69,13 +70,15 @@ static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, u
         return rc;
     if (state == JOBQ_BLOCKED || !jobq__coordination_must_block(scheduler, list.out->first))
         return age_of(scheduler, list.out->first);
-    /* Whether the queue's limit has room for this job is known only once it is blocked. */
+    /* This ready job is subject to a limit that has not been applied to it yet, so its wait may not
+     * count. Have it blocked, and let blocked_wait_ms judge it in a later pass. */
     jobq__coordination_request_blocking(scheduler, queue);
     return 0;
 }
 
-/* A blocked job's age includes the time for which a limit held it. It therefore counts only as far
- * back as this worker has been too busy for the jobs that could be admitted. */
+/* Returns how long queue i's first blocked job has waited for a worker, or an error code. The job's
+ * age would include the wait for its limit. It is therefore capped at the time for which the limit
+ * has allowed jobs to run (they are "runnable") while all children of this worker were busy. */
 static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
 {
     int64_t *since_ms = &scheduler->long_wait->queues[i].runnable_since_ms, wait_ms;
@@ -92,10 +95,11 @@ static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
     return jobq__min(wait_ms, scheduler->now_ms - *since_ms);
 }
 
-/* Returns the queue's wait, or an error code. */
+/* Returns the longest wait among queue i's first ready job, its first blocked job and the jobs that
+ * this worker has prefetched from it, or an error code. */
 static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
 {
-    /* The store would have told a worker that waits for jobs about a ready one. */
+    /* An idle worker need not look for a ready job, because the store would have woken it. */
     const bool is_idle =
         scheduler->input.limits.empty_since_ms > 0 && scheduler->input.fetch.idle_children > 0;
     const int64_t ready_ms =
@@ -118,7 +122,9 @@ static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-/* An unreadable time, or one in the future, counts as no report. */
+/* Whether the last report, whose time is stored under `key`, is at least period_ms old.
+ * txn->last_read_ms is the store's current time. An unreadable time, or one in the future, counts
+ * as no report. */
 static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t period_ms)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
@@ -132,7 +138,7 @@ static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t period_ms)
  * Returns 0 or an error code. */
 static int claim_report(jobq__scheduler *scheduler, jobq_slice queue, bool *claimed_out)
 {
-    jobq_kv_read read = {.claim_ms = CLAIM_MS};
+    jobq_kv_read read = {.claim_ms = LOCK_MS};
     jobq_slice key;
     jobq__txn txn;
     int rc;
@@ -142,7 +148,7 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue, bool *clai
     jobq__txn_prefetch(&txn, key);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__txn_try_claim(&txn, &read);
-    if (rc > 0) {
+    if (rc > 0) { /* this process has the lock */
         const bool due =
             is_report_due(&txn, key, PERIODS_PER_REPORT * scheduler->settings->long_wait_ms);
 
@@ -170,7 +176,7 @@ static void report(jobq__scheduler *scheduler, jobq_slice queue, int64_t wait_ms
         scheduler->long_wait->undelivered_since_ms = scheduler->now_ms;
 }
 
-static int check_queue(jobq__scheduler *scheduler, size_t i)
+static int report_if_long_wait(jobq__scheduler *scheduler, size_t i)
 {
     jobq__watched_queue *watched = &scheduler->long_wait->queues[i];
     const int64_t period_ms = scheduler->settings->long_wait_ms;
@@ -192,11 +198,12 @@ static int check_queue(jobq__scheduler *scheduler, size_t i)
     return rc;
 }
 
-/* ---- each round ------------------------------------------------------------------------------ */
+/* ---- each tick ------------------------------------------------------------------------------- */
 
-/* Long jobs in every child are a common cause of a long wait, and would also hold up its event. The
- * master then starts a spare child. It gets no jobs, and autoscale.c removes it. */
-static void request_spare_child(jobq__scheduler *scheduler)
+/* Asks the master process for a spare child while the event cannot be delivered, and withdraws the
+ * request afterwards. Listeners run in children, and a common cause of a long wait is that all of
+ * them are busy with long jobs. The spare child gets no jobs, and autoscale.c removes it. */
+static void update_spare_child_request(jobq__scheduler *scheduler)
 {
     int64_t *since_ms = &scheduler->long_wait->undelivered_since_ms;
     bool needed;
@@ -210,8 +217,9 @@ static void request_spare_child(jobq__scheduler *scheduler)
     jobq__wake_master(&scheduler->worker->shared);
 }
 
-/* The jobs that a pause has held up get one period to start. */
-static void record_pauses(jobq__scheduler *scheduler)
+/* Suppresses reports for a queue while it is paused, and for one period afterwards, so that its
+ * jobs have time to start. A listener that refuses new jobs (`vetoed`) counts as a pause. */
+static void silence_paused_queues(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
 
@@ -230,11 +238,11 @@ static int continue_pass(jobq__scheduler *scheduler)
     jobq__long_wait *state = scheduler->long_wait;
     int rc = 0;
 
-    for (int checked = 0; state->unchecked > 0 && checked < QUEUES_PER_ROUND && rc >= 0;) {
+    for (int checked = 0; state->unchecked > 0 && checked < QUEUES_PER_TICK && rc >= 0;) {
         const size_t i = scheduler->worker->queue_count - state->unchecked--;
 
         if (jobq__active_contains(scheduler, i)) {
-            rc = check_queue(scheduler, i);
+            rc = report_if_long_wait(scheduler, i);
             checked++;
         } else {
             state->queues[i].runnable_since_ms = 0;
@@ -253,8 +261,8 @@ void jobq__long_wait_tick(jobq__scheduler *scheduler)
 
     if (period_ms == 0 || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
-    request_spare_child(scheduler);
-    record_pauses(scheduler);
+    update_spare_child_request(scheduler);
+    silence_paused_queues(scheduler);
     if (scheduler->long_wait->unchecked == 0) {
         if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
             return;

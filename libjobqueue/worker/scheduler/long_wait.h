@@ -11,8 +11,8 @@
 
 /* All times are monotonic. */
 typedef struct {
-    int64_t quiet_until_ms;    /* one period after the queue was last paused */
-    int64_t runnable_since_ms; /* every check since then found blocked jobs that could start */
+    int64_t quiet_until_ms;    /* no reports until `long_wait` after the last pause */
+    int64_t runnable_since_ms; /* since when a limit has had room for waiting jobs, or 0 */
 } jobq__watched_queue;
 
 typedef struct jobq__long_wait {
@@ -24,7 +24,8 @@ typedef struct jobq__long_wait {
 
 int jobq__long_wait_init(jobq__scheduler *scheduler);
 void jobq__long_wait_free(jobq__scheduler *scheduler);
-/* Call in each round. Makes store calls only when a check is due, and only for a few queues. */
+/* Call in each iteration of the scheduler's loop. Makes store calls only when a check is due, and
+ * only for a few queues. */
 void jobq__long_wait_tick(jobq__scheduler *scheduler);
 
 #endif

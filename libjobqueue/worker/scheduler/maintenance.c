@@ -16,9 +16,10 @@
 
 enum { MAINTAIN_LIMIT = 1000, MAINTAIN_AGAIN_MS = 200 /* after a run that did nothing */ };
 
-/* Schedules maintenance for the store's next due time, but no later than one lease period from now.
- * Another worker may start and die in the meantime, and next_due_ms does not include its lease. */
-static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
+/* Schedules maintenance for next_due_ms (on the store's clock; 0 if nothing is due), but no later
+ * than one lease period from now. Another worker may start and die in the meantime, and next_due_ms
+ * does not include its lease. */
+static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
 {
     int64_t latest = scheduler->now_ms + scheduler->input.lease_ms;
     int64_t at = next_due_ms
@@ -40,7 +41,7 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
                                exchange->queue_count < scheduler->control->served_count ||
                                scheduler->input.outage.rescue_deferred;
 
-    schedule(scheduler, exchange->next_due_ms);
+    schedule_next_run(scheduler, exchange->next_due_ms);
     if (is_incomplete && before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
         scheduler->input.deadlines.maintain_at_ms = before_ms;
 }
@@ -49,7 +50,7 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
  * confirms that the store responds. Without that check, a frozen server could receive the request
  * to rescue jobs and execute it when it resumes. No worker could renew its lease during the freeze,
  * so the server would requeue the jobs of healthy workers. */
-static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
+static int decide_rescue(jobq__scheduler *scheduler, bool *allowed)
 {
     jobq__rescue_decision decision;
     int64_t store_ms;
@@ -68,6 +69,8 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
     return rc;
 }
 
+/* Runs maintenance once and schedules the next run. Returns the number of jobs handled, which is 0
+ * after an error. */
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
     /* When the store rescues a job, it counts a crash if the dead worker had reported the job as
@@ -78,7 +81,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
      * by inserting the dead worker's id between `head` and `tail`. */
     jobq__crash_entry crash_entry = {0};
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
-    int rc = check_rescue(scheduler, &params.allow_rescue);
+    int rc = decide_rescue(scheduler, &params.allow_rescue);
 
     jobq__crash_entry_init(&crash_entry, jobq__scheduler_store_now(scheduler));
     params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
@@ -93,7 +96,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
-        scheduler->active->reuse_until_ms = 0;
+        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
         jobq__scheduler_request_fetch(scheduler);
         /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
         scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;
@@ -101,7 +104,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 
     scheduler->maintenance->not_before_ms =
         params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
-    schedule(scheduler, params.more ? params.now_ms : params.next_due_ms);
+    schedule_next_run(scheduler, params.more ? params.now_ms : params.next_due_ms);
     if (scheduler->input.outage.rescue_deferred &&
         scheduler->input.deadlines.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
         scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;

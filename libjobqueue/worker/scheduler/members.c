@@ -25,6 +25,7 @@ static bool is_flow_stopped(const jobq_record *record)
     return record->flow_check == JOBQ__FLOW_CHECK_STOPPED;
 }
 
+/* Sets `flow_check` in each fetched member to the state of its flow. */
 void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     const jobq_record *record = fetch->batch.first;
@@ -42,6 +43,7 @@ void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
                            jobq_error_message(jobq_error_last()));
 }
 
+/* Ends a job that was cancelled before it started. It need not be a member. */
 void jobq__members_end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record; /* NULL after a restart of the dispatcher */

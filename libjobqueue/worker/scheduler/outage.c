@@ -17,14 +17,17 @@
 
 enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
 
-/* A fatal error, such as failed authentication or a missing database, stops a worker that has never
- * connected, with exit code 2. Such errors also occur during a failover, so later they stop it only
- * after a lease. The exit code is then 1, because a new process may have a new password. */
-static void detect_configuration_error(jobq__scheduler *scheduler)
+/* Makes the worker stop if the last error is fatal, such as failed authentication or a missing
+ * database.
+ * - A worker that has never connected stops at once, as misconfigured.
+ * - Otherwise a failover may be the cause, so the worker stops only when all errors have been fatal
+ *   for a whole lease period. It exits with 1, because a new process may have a new password. */
+static void stop_on_fatal_error(jobq__scheduler *scheduler)
 {
     jobq__outage *outage = scheduler->outage;
     const bool is_fatal = jobq_error_is_fatal(jobq_error_last());
 
+    /* The period starts with the outage, and again with each error that is not fatal. */
     if (!is_fatal || scheduler->input.outage.failures == 1)
         outage->fatal_since_ms = scheduler->now_ms;
     if (is_fatal && !outage->ever_connected)
@@ -99,20 +102,24 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     input->outage.failures++;
     input->outage.retry_at_ms =
         scheduler->now_ms + retry_delay_ms(input, scheduler->now_ms - call_started_ms);
+    /* Other workers may be unable to renew their leases too, so this one must not requeue
+     * ("rescue") their jobs for a while. */
     jobq__rescue_record_failure(&scheduler->worker->queue->rescue, input->lease_ms);
     input->outage.rescue_deferred = input->limits.rescue_delays_exit = false;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
     scheduler->outage->renewals_only = false;
-    jobq__scheduler_request_fetch(scheduler); /* store_empty is no longer reliable */
+    jobq__scheduler_request_fetch(scheduler); /* the queues may no longer be empty */
     jobq__error_save(&scheduler->outage->last_error);
-    detect_configuration_error(scheduler);
+    stop_on_fatal_error(scheduler);
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     emit_store_error(scheduler);
     log_failure(scheduler);
     return rc;
 }
 
-/* This worker may requeue the jobs of an expired worker only after a period of uninterrupted
+/* Notes that the store has answered, with `store_ms` as its time.
+ *
+ * This worker may requeue the jobs of an expired worker only after a period of uninterrupted
  * contact with the store (core/rescue.h). max_gap_ms is the longest time between two successful
  * calls that still counts as uninterrupted. It is half a lease, because this worker renews its
  * lease every third of a lease. It is capped at MAX_CONTACT_GAP_MS, because a worker with a very
@@ -137,6 +144,7 @@ void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
     scheduler->input.outage.failures = 0;
     scheduler->input.outage.renewable = false;
     scheduler->outage->ever_connected = true;
+    /* Revert what stop_on_fatal_error may have changed. */
     scheduler->outage->exit_code = 1;
     scheduler->input.limits.max_reserve_failures = scheduler->settings->max_reserve_failures;
 }
@@ -147,13 +155,16 @@ bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler)
            scheduler->now_ms < scheduler->input.outage.retry_at_ms;
 }
 
+/* Returns whether the application has an outage, and logs its start and end. */
 bool jobq__outage_check_application(jobq__scheduler *scheduler)
 {
     jobq__control_block *block = scheduler->control_block;
     jobq__outage *outage = scheduler->outage;
     const int64_t since_ms = atomic_load(&block->app_outage.since_ms);
 
-    /* The application may use the store's server, and a new worker would not repair that. */
+    /* policy.c stops the worker one lease period after this time. Each store failure restarts the
+     * period, because the application may be failing on the same server, and a new worker would not
+     * repair that. */
     scheduler->input.limits.cannot_start_since_ms =
         since_ms && outage->last_failure_ms > since_ms ? outage->last_failure_ms : since_ms;
     if (atomic_exchange(&block->app_outage.unlogged, 0)) {

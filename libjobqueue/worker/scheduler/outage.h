@@ -28,8 +28,9 @@ void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms);
 /* Records a successful call without ending an outage. */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms);
 bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler);
-/* Returns whether the application has an outage (common/loop_events.c). Logs its start and end,
- * and tells the policy how long it has lasted. */
+/* Returns whether the application has an outage: its listeners keep failing, so that no job can
+ * start (common/loop_events.c). Logs the start and end, and tells policy.c how long it has
+ * lasted. */
 bool jobq__outage_check_application(jobq__scheduler *scheduler);
 
 #endif

@@ -10,6 +10,7 @@
 
 enum { PEERS_CACHE_MS = 1000 };
 
+/* Reads the workers' records unless they are cached. After an error, the list is empty. */
 static void refresh_peers(jobq__scheduler *scheduler)
 {
     if (scheduler->peers->read_at_ms &&
@@ -24,6 +25,8 @@ static void refresh_peers(jobq__scheduler *scheduler)
 
 bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
+    /* A job that runs a `failed` callback is in an internal queue, which workers do not list. Use
+     * the dead job's queue for it. */
     const jobq_slice queue =
         jobq__failure_hook_source_queue(jobq__slice(delivery->queue, delivery->queue_n));
     bool found = false;
@@ -52,10 +55,10 @@ static bool peer_may_return_jobs(jobq__scheduler *scheduler)
     return false;
 }
 
-/* The queues may look empty only because another worker has prefetched the remaining jobs. Before
- * this worker exits because its queues are empty, it waits once for twice the prefetch timeout
- * (after which a worker returns its unstarted jobs) and fetches again. */
-void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool idle)
+/* Called after each fetch. The queues may look empty only because another worker has prefetched the
+ * remaining jobs. Before this worker exits because its queues are empty, it waits once for twice
+ * the prefetch timeout (after which a worker returns its unstarted jobs) and fetches again. */
+void jobq__peers_delay_empty_exit(jobq__scheduler *scheduler, size_t fetched, bool idle)
 {
     jobq__policy_input *input = &scheduler->input;
 

@@ -16,7 +16,8 @@ typedef struct jobq__peers {
 
 /* Whether another worker on the job's queue has a handler for it. */
 bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery);
-/* Call after each fetch. `idle` means that this worker has no job in flight. */
-void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool idle);
+/* Briefly delays an exit with stop_when_empty if another worker may yet return jobs to the queues.
+ * Call after each fetch. `idle` means that this worker has no job in flight. */
+void jobq__peers_delay_empty_exit(jobq__scheduler *scheduler, size_t fetched, bool idle);
 
 #endif

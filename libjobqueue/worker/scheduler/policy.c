@@ -3,9 +3,16 @@
  * Selects the scheduler's next actions. This file reads no clock, makes no store calls and
  * allocates no memory.
  *
- * The main action is the exchange, one store call that settles (acknowledges) ended jobs and
- * fetches new ones. "Control" means pause, restart and cancel requests. "Hooks" are jobs that run
- * the `failed` callbacks of dead jobs. To rescue is to requeue the jobs of a dead worker.
+ * Terms:
+ * - An exchange is one store call that settles ended jobs (stores their outcomes) and fetches new
+ *   ones. A settlement is "postponed" if it met a database lock.
+ * - A fetched job is "prefetched" until it is "assigned" to a child process.
+ * - "Control" means pause, restart and cancel requests.
+ * - "Hooks" are jobs that run the `failed` callbacks of dead jobs.
+ * - A "round" is one run of the coordinator, which fires schedules, advances batches and applies
+ *   rate and concurrency limits. A queue's "status" says whether it needs one.
+ * - To rescue is to requeue the jobs of a dead worker.
+ * - Fetching is "vetoed" while the application's `looping` listeners refuse new jobs.
  *
  * jobq__policy_decide_actions, near the end, is the entry point. policy.h describes each field of
  * its input and output.
@@ -49,8 +56,9 @@ bool jobq__policy_queues_are_empty(const jobq__policy_input *input)
     return input->fetch.store_empty && !input->fetch.may_have_jobs;
 }
 
-/* Whether no job is ready or in flight. Due delayed jobs count as ready; paused queues do not. */
-static bool is_empty(const jobq__policy_input *input)
+/* Whether no job is ready or in flight, and no unread request, round or maintenance run could
+ * change that now. Paused queues count as empty, but a paused worker keeps waiting. */
+static bool has_nothing_to_do(const jobq__policy_input *input)
 {
     const bool none_ready =
         input->fetch.vetoed ||
@@ -83,16 +91,18 @@ static bool over_max_time(const jobq__policy_input *input)
            input->now_ms - input->limits.started_ms >= input->limits.max_time_ms;
 }
 
+/* Whether the option `once`, stop_when_empty or stop_when_empty_for stops the worker for lack of
+ * jobs. */
 static bool ran_out_of_jobs(const jobq__policy_input *input)
 {
     if (input->hooks.events_pending || (input->hooks.pending && !input->fetch.vetoed))
         return false;
-    if (input->limits.once && input->jobs.run == 0 && is_empty(input))
+    if (input->limits.once && input->jobs.run == 0 && has_nothing_to_do(input))
         return true;                               /* a single-job run does not wait for a job */
     if (input->limits.stop_when_empty_for_ms == 0) /* no idle period is required */
-        return input->limits.stop_when_empty && is_empty(input) && !input->fetch.skipped_locked &&
-               input->limits.confirm_empty_at_ms == 0;
-    return input->limits.empty_since_ms > 0 && is_empty(input) &&
+        return input->limits.stop_when_empty && has_nothing_to_do(input) &&
+               !input->fetch.skipped_locked && input->limits.confirm_empty_at_ms == 0;
+    return input->limits.empty_since_ms > 0 && has_nothing_to_do(input) &&
            input->now_ms - input->limits.empty_since_ms >= input->limits.stop_when_empty_for_ms;
 }
 
@@ -112,24 +122,26 @@ static bool gives_up_on_application(const jobq__policy_input *input)
            input->outage.failures == 0 && input->jobs.assigned == 0;
 }
 
-/* Whether only a request stops the worker for now, and none of its limits.
- *
- * Another worker's expired lease is acted on only after this worker has been connected for a grace
- * period (core/rescue.h). Short-lived workers would each exit too early, and none would rescue the
- * jobs. And a process manager would replace a paused worker with one that is not paused. */
-static bool delays_exit(const jobq__policy_input *input)
+/* Whether the worker keeps running for now, even if it reaches max_time or a similar condition.
+ * There are two reasons:
+ * - It is waiting to rescue jobs, which it may do only after a grace period (core/rescue.h). If
+ *   short-lived workers each exited before that, none would rescue the jobs.
+ * - An operator has paused it by its id, and a process manager would replace it with a worker that
+ *   is not paused. This does not apply to one that is meant to exit when it runs out of jobs. */
+static bool ignores_stop_conditions(const jobq__policy_input *input)
 {
-    const bool is_finite =
+    const bool exits_when_empty =
         input->limits.once || input->limits.stop_when_empty || input->limits.stop_when_empty_for_ms;
 
     return input->limits.rescue_delays_exit ||
-           (input->control.paused_by_id && !is_finite && !over_max_failures(input));
+           (input->control.paused_by_id && !exits_when_empty && !over_max_failures(input));
 }
 
-/* The conditions are tested in order of precedence. */
-static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
+/* Sets out->stop_reason if the worker should begin to shut down. The conditions are tested in order
+ * of precedence. */
+static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
 {
-    if (is_stopping(input) || (delays_exit(input) && !input->control.restart))
+    if (is_stopping(input) || (ignores_stop_conditions(input) && !input->control.restart))
         return;
     if (input->control.restart) {
         out->stop_reason = JOBQ__STOP_RESTART;
@@ -224,7 +236,8 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
     if (is_backing_off(input))
         return;
 
-    /* If both kinds of fetches are wanted, they alternate. */
+    /* If both kinds of fetches are wanted, they alternate. is_fetching says that the last one was
+     * for hooks. */
     out->hooks = hooks > 0 && !(fetch && input->hooks.is_fetching);
     out->exchange = fetch || settle || probe || out->hooks || input->jobs.pending_starts > 0 ||
                     is_due(input, input->deadlines.progress_at_ms);
@@ -245,15 +258,16 @@ static bool waits_on_store(const jobq__policy_input *input)
            jobs_to_fetch(input) > 0;
 }
 
-/* Polling is unnecessary in an idle worker that is stopping or waiting on the store, since that
- * wait reports control changes. */
+/* Whether the worker must poll for control requests. Without assigned jobs, it need not do so while
+ * it is stopping, or while it waits on the store, since that wait reports them. */
 static bool must_poll_control(const jobq__policy_input *input)
 {
     return input->jobs.assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
 }
 
-/* A wait on the store ends when the coordinator has work. A worker that neither waits nor fetches
- * must ask instead, or its queues' schedules would stand still while its children are busy. */
+/* Whether the worker must poll to learn that a round is needed. A wait on the store reports that,
+ * but a worker whose children are all busy does not wait there, and its schedules would not
+ * fire. */
 static bool must_poll_status(const jobq__policy_input *input)
 {
     return !is_stopping(input) && !waits_on_store(input);
@@ -278,9 +292,7 @@ static void decide_control(const jobq__policy_input *input, jobq__actions *out)
     out->control = changed || due;
 }
 
-/* Whether the store may still have jobs reserved for this worker. In an outage, a stopping worker
- * tries to return unstarted jobs only for REQUEUE_TIMEOUT_MS, because other workers rescue them
- * anyway when its lease expires. */
+/* Whether the store may still have jobs reserved for this worker. */
 static bool has_reservations(const jobq__policy_input *input)
 {
     return input->jobs.prefetched > 0 || input->jobs.unsettled > 0 || input->outage.in_doubt;
@@ -301,8 +313,9 @@ static bool cannot_settle(const jobq__policy_input *input)
 }
 
 /* Decides whether a stopping worker can exit. If it cannot store its job results, it keeps trying
- * for at least one lease period. */
-static void decide_end(const jobq__policy_input *input, jobq__actions *out)
+ * for at least one lease period. If it only has unstarted jobs to return, it tries for
+ * REQUEUE_TIMEOUT_MS, because other workers rescue them anyway when its lease expires. */
+static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t idle_ms =
         input->control.idle_since_ms > 0 ? input->now_ms - input->control.idle_since_ms : 0;
@@ -335,7 +348,8 @@ static bool has_action(const jobq__actions *out)
            out->coordinate || out->give_up || out->finished || out->stop_reason;
 }
 
-static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
+/* Limits the wait to the time when the next store call is due. */
+static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_backing_off(input))
         wake_by(wait, input, input->outage.retry_at_ms);
@@ -362,7 +376,7 @@ static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
 }
 
 /* Limits the wait to the time when a stopping worker gives up on the store. */
-static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
+static void wake_for_exit(const jobq__policy_input *input, int64_t *wait)
 {
     if (input->jobs.results > 0 && !may_abandon_results(input))
         return;
@@ -373,13 +387,13 @@ static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */
-static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
+static void wake_for_stop_conditions(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_stopping(input))
         return;
     wake_by(wait, input, input->control.pause_end_ms);
     wake_by(wait, input, input->limits.confirm_empty_at_ms);
-    if (delays_exit(input))
+    if (ignores_stop_conditions(input))
         return;
     if (input->limits.max_time_ms > 0)
         wake_by(wait, input, input->limits.started_ms + input->limits.max_time_ms);
@@ -391,15 +405,15 @@ static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t wait = input->jobs.assigned > 0 || input->jobs.prefetched > 0 ? MAX_ACTIVE_WAIT_MS
                                                                           : MAX_IDLE_WAIT_MS;
-    bool requeuing = out->requeue && input->jobs.prefetched > 0; /* settled in the next round */
+    bool requeuing = out->requeue && input->jobs.prefetched > 0; /* needs an exchange next */
 
     out->wait_store = waits_on_store(input);
     if (input->fetch.rest_until_ms > input->now_ms)
         wake_by(&wait, input, input->fetch.rest_until_ms);
     wake_by(&wait, input, input->deadlines.children_at_ms);
-    wait_for_calls(input, &wait);
-    wait_for_limits(input, &wait);
-    wait_for_end(input, &wait);
+    wake_for_store_calls(input, &wait);
+    wake_for_stop_conditions(input, &wait);
+    wake_for_exit(input, &wait);
     out->wait_ms = has_action(out) || requeuing ? 0 : wait;
 }
 
@@ -416,14 +430,15 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
     out->requeue = (is_stopping(input) || input->control.paused) &&
                    (input->jobs.prefetched > 0 || input->jobs.assigned > 0);
 
-    decide_limits(input, out);
+    decide_stop(input, out);
     decide_exchange(input, out);
     decide_coordination(input, out);
     decide_control(input, out);
-    decide_end(input, out);
+    decide_exit(input, out);
     decide_wait(input, out);
 }
 
+/* `unit` is a random number from 0 to 1, which takes off up to half of the delay. */
 int64_t jobq__outage_backoff_ms(int64_t failures, double unit)
 {
     const int64_t longest_ms = failures <= 1 ? BACKOFF_FIRST_MS : BACKOFF_MAX_MS;

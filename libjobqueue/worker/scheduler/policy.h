@@ -3,8 +3,12 @@
  * The scheduling policy: a pure function that selects the next actions of the process that fetches
  * jobs, from a snapshot of its state.
  *
- * An exchange is one store call that settles (acknowledges) ended jobs and reserves new ones. A
- * control change is a pause, restart or cancel request.
+ * Terms:
+ * - An exchange is one store call that settles (acknowledges) ended jobs and reserves new ones.
+ * - A control change is a pause, restart or cancel request.
+ * - A failure hook is an internal job that runs the `failed` callback of a dead job.
+ * - A round is one run of the coordinator, which fires schedules, advances batches and applies rate
+ *   and concurrency limits.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_POLICY_H
 #define JOBQ_WORKER_SCHEDULER_POLICY_H
@@ -45,14 +49,15 @@ typedef struct {
 
     /* Whether to fetch: what the children can accept, and what is known about the queues. */
     struct {
-        int64_t demand; /* jobs that the children could accept now */
-        int64_t idle_children, rest_until_ms;
-        bool vetoed;         /* listeners have vetoed new jobs in every child */
-        bool no_room;        /* postponed jobs have filled the job table */
-        bool round_pending;  /* a coordinator round that is due may yet make jobs ready */
-        bool store_empty;    /* the last fetch exhausted the queues */
-        bool skipped_locked; /* the last fetch skipped locked jobs */
-        bool may_have_jobs;  /* see jobq__scheduler_request_fetch (state.h) */
+        int64_t demand;        /* jobs that the children could accept now */
+        int64_t idle_children; /* children with room for a job */
+        int64_t rest_until_ms; /* end of the pause between jobs (the option `rest`) */
+        bool vetoed;           /* listeners have vetoed new jobs in every child */
+        bool no_room;          /* postponed jobs have filled the job table */
+        bool round_pending;    /* a coordinator round that is due may yet make jobs ready */
+        bool store_empty;      /* the last fetch exhausted the queues */
+        bool skipped_locked;   /* the last fetch skipped locked jobs */
+        bool may_have_jobs;    /* jobs may have become ready since the last fetch */
     } fetch;
 
     /* Failed store calls (outage.h) and their consequences. */
@@ -100,8 +105,12 @@ typedef struct {
 
 /* The actions to execute now. Several may be set. */
 typedef struct {
-    bool renew, control, maintain, exchange; /* exchange: settle ended jobs and reserve `want` */
-    bool flush_metrics, coordinate;
+    bool renew;    /* renew the worker's lease */
+    bool control;  /* read the control changes */
+    bool maintain; /* make due jobs ready, and requeue those of dead workers */
+    bool exchange; /* settle ended jobs, and reserve up to `want` */
+    bool flush_metrics;
+    bool coordinate; /* run the rounds that are due */
     int64_t want;
     bool hooks;           /* reserve from the hook queues instead */
     bool requeue;         /* return all unstarted jobs to the store */

@@ -13,6 +13,7 @@ enum {
      * worker fetches again, and one behind the jobs that were fetched before it. Together they must
      * stay below the documented bound of 250 ms. */
     TIMEOUT_MS = 120,
+    /* The timeout if the option `prefetch` sets a fixed number of jobs. */
     FIXED_COUNT_TIMEOUT_MS = 1000
 };
 
@@ -35,6 +36,8 @@ int64_t jobq__prefetch_timeout_ms(const jobq__prefetch *prefetch)
            pipeline_ms(prefetch);
 }
 
+/* Starts a new window if the current one is over. Its count is kept as finished_before, unless
+ * another whole window has passed since. */
 static void advance_window(jobq__prefetch *prefetch, int64_t now_ms)
 {
     const int64_t window_ms = jobq__prefetch_window_ms(prefetch);
@@ -47,6 +50,7 @@ static void advance_window(jobq__prefetch *prefetch, int64_t now_ms)
     prefetch->window_start_ms = now_ms;
 }
 
+/* Counts a finished job. One that took a whole window is too slow to justify prefetching. */
 void jobq__prefetch_record_job(jobq__prefetch *prefetch, int64_t now_ms, int64_t duration_ms)
 {
     advance_window(prefetch, now_ms);
@@ -70,7 +74,7 @@ int64_t jobq__prefetch_count(jobq__prefetch *prefetch, int64_t now_ms, int64_t p
     int64_t count = prefetch->fixed_count;
 
     advance_window(prefetch, now_ms);
-    if (count < 0)
+    if (count < 0) /* the option `prefetch` is automatic */
         count = prefetch->finished > prefetch->finished_before ? prefetch->finished
                                                                : prefetch->finished_before;
     return jobq__min(count, processes * JOBQ__PREFETCH_MAX_PER_CHILD);

@@ -25,7 +25,7 @@
 #include "worker/scheduler/write_ahead.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
-/* Shorter jobs cause no write for their log. */
+/* How often logs are read, and how long a job must have run before its log is stored. */
 enum { LOG_INTERVAL_MS = 500 };
 
 static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -34,6 +34,7 @@ static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = true;
 }
 
+/* Saves the job's encoded progress report (n bytes at p) for the next write. */
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n)
 {
@@ -51,6 +52,7 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = false;
 }
 
+/* Returns the child's job with this delivery number (its id in shared memory), or NULL. */
 static jobq__inflight *find_running(const jobq__child_state *child, uint64_t number)
 {
     jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
@@ -60,10 +62,10 @@ static jobq__inflight *find_running(const jobq__child_state *child, uint64_t num
     return inflight->phase == JOBQ__INFLIGHT_ASSIGNED ? inflight : NULL;
 }
 
-/* Copies the log of the child's i-th running job. There is no lock, so the copy is discarded if
- * another job has taken over the log meanwhile. `is_dead` refers to the child. */
+/* Copies the log of the child's i-th running job from shared memory. There is no lock, so the copy
+ * is discarded if another job has taken over the log meanwhile. */
 static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
-                     bool is_dead)
+                     bool child_died)
 {
     const jobq__run *run = jobq__slot_run(child->slot, i);
     const uint64_t number = atomic_load(&run->log_delivery);
@@ -72,20 +74,26 @@ static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child,
     jobq__job_log log;
 
     if (!inflight ||
-        (!is_dead && scheduler->now_ms - atomic_load(&run->started_ms) < LOG_INTERVAL_MS))
+        (!child_died && scheduler->now_ms - atomic_load(&run->started_ms) < LOG_INTERVAL_MS))
         return;
     log = jobq__log_ring_read(jobq__slot_log(child->slot, i), text);
     if (!log.text.p || atomic_load(&run->log_delivery) != number)
         return;
-    if (!jobq__slice_equal(log.text, inflight->log.text) && !scheduler->progress->omits_logs &&
+    /* finish_log explains why some logs must not be written while the job runs. */
+    if (!jobq__slice_equal(log.text, inflight->log.text) &&
+        !scheduler->progress->omits_running_logs &&
         !jobq__jobs_has_done_statement(scheduler, inflight))
         set_dirty(scheduler, inflight);
     jobq__inflight_set_log(inflight, log);
 }
 
-/* Puts `log`, which may be absent, into inflight->progress. Returns false on failure. The next run
- * may depend on the progress of an earlier one, so that is kept until this run reports its own. */
-static bool merge_log(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_slice log)
+/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. After an error the
+ * progress is unchanged. Returns whether there is any progress to store.
+ *
+ * If this attempt has not reported progress yet, that of the previous attempt is first read from
+ * the store. Writing the log alone would erase it, and a later attempt may depend on it. */
+static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                jobq_slice log)
 {
     const jobq__delivery *delivery = inflight->delivery;
     const bool was_delivered_before = delivery->fence > 1;
@@ -113,32 +121,35 @@ static bool merge_log(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq
     return inflight->progress.n > 0;
 }
 
-/* Leaves the log of an ended run in its progress only if it will not be in the history. */
+/* Updates the progress of an ended attempt. A suspended job (one that waits to be continued) keeps
+ * its log there. For any other job the log is removed, because it goes into the history. */
 static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     /* An application may complete the job in its own transaction (jobq_job_done_statement). Under
      * REPEATABLE READ, that fails if a log was written to the job's row meanwhile. After one such
      * failure the worker stops writing the logs of running jobs, so that the retry can succeed. */
-    scheduler->progress->omits_logs |= inflight->progress_has_log && inflight->has_done_statement &&
-                                       inflight->outcome != JOBQ_OUTCOME_DONE;
+    scheduler->progress->omits_running_logs |= inflight->progress_has_log &&
+                                               inflight->has_done_statement &&
+                                               inflight->outcome != JOBQ_OUTCOME_DONE;
     if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
-        inflight->progress_unsaved = merge_log(scheduler, inflight, inflight->log.text);
+        inflight->progress_unsaved = set_log_in_progress(scheduler, inflight, inflight->log.text);
     else if (inflight->progress_has_log)
-        inflight->progress_unsaved = merge_log(scheduler, inflight, (jobq_slice){0});
+        inflight->progress_unsaved = set_log_in_progress(scheduler, inflight, (jobq_slice){0});
 }
 
-/* A report that is being written is picked up in the next round. */
+/* Copies the new logs and progress reports of the child's jobs. A report that the child is still
+ * writing is picked up by the next call. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t updates = atomic_load(&child->slot->progress_updates);
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
-    const bool is_dead = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
+    const bool child_died = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
     char bytes[JOBQ__PROGRESS_SIZE];
 
-    if (is_dead || scheduler->now_ms - child->logs_read_ms >= LOG_INTERVAL_MS) {
+    if (child_died || scheduler->now_ms - child->logs_read_ms >= LOG_INTERVAL_MS) {
         child->logs_read_ms = scheduler->now_ms;
         for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
-            read_log(scheduler, child, i, is_dead);
+            read_log(scheduler, child, i, child_died);
     }
 
     if (updates == child->progress_updates)
@@ -168,7 +179,8 @@ static void add_settlement(jobq__scheduler *scheduler, size_t n, jobq__inflight 
     scheduler->settlements->jobs[n] = inflight;
 }
 
-/* Adds one write per job. A job that needs two waits for another exchange. */
+/* Appends the writes that precede the starts of jobs to the n settlements so far, and returns the
+ * new count. Each job gets one write, so a job that needs two waits for another exchange. */
 static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first;
@@ -185,10 +197,11 @@ static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
 static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->log.text.p)
-        return merge_log(scheduler, inflight, inflight->log.text);
+        return set_log_in_progress(scheduler, inflight, inflight->log.text);
     return inflight->progress.n > 0;
 }
 
+/* Appends the dirty progress to the n settlements so far, and returns the new count. */
 static size_t add_progress(jobq__scheduler *scheduler, size_t n)
 {
     scheduler->progress->stored_ms = scheduler->now_ms;
@@ -225,7 +238,8 @@ static uint8_t start_write_of(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_STARTED ? JOBQ__WRITE_AHEAD_RATE : 0;
 }
 
-/* A job must not start if a write that precedes its start was rejected. */
+/* Handles the store's reply to an interim settlement. Progress that met a lock (JOBQ_EBUSY) stays
+ * dirty. A job must not start if a write that precedes its start was rejected. */
 void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
                              const jobq_settlement *settlement)
 {
@@ -239,6 +253,7 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
         inflight->writes_done |= start_write;
     } else if (settlement->result == JOBQ_ELEASE) {
         jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+        /* The reply is the same if the application has completed the job in its own transaction. */
         if (start_write || !jobq__jobs_has_done_statement(scheduler, inflight))
             jobq__jobs_lose_lease(scheduler, inflight);
     } else if (start_write) {
@@ -246,6 +261,9 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
     }
 }
 
+/* Stores the last progress of the ended jobs that will be retried, because the next attempt may
+ * depend on it. This is a separate call whose errors are ignored, so that a full store still
+ * accepts the retries. */
 void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
@@ -276,6 +294,8 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
         scheduler->settlements->jobs[i]->progress_unsaved = exchange.settle[i].result == JOBQ_EBUSY;
 }
 
+/* In a worker without children: stores the running job's progress if a write is due. Returns
+ * JOBQ_ELEASE if the job is no longer reserved, and otherwise 0, even after an error. */
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq_exchange exchange = {.worker = scheduler->id,

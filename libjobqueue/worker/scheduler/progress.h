@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interim settlements are store writes that update a reserved job without ending it. They store its
- * progress, release its unique key if the job is unique only until it starts, or report its start
- * to a rate limit. For all other jobs, this module only checks whether the child has reported
- * progress.
+ * Builds interim settlements, the store writes that update a reserved job without ending it. They
+ * store its progress, release its unique key if the job is unique only until it starts, or report
+ * its start to a rate limit.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
 #define JOBQ_WORKER_SCHEDULER_PROGRESS_H
@@ -12,12 +11,13 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__progress {
-    int64_t stored_ms; /* when progress was last written to the store */
-    bool omits_logs;   /* logs of running jobs are not stored; finish_log() says why */
+    int64_t stored_ms;       /* when progress was last written to the store */
+    bool omits_running_logs; /* logs of running jobs are not stored; finish_log() says why */
 } jobq__progress;
 
 /* Reads the new progress reports and log lines of the child's jobs. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child);
+/* Saves the job's encoded progress report (n bytes at p) for the next write. */
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n);
 /* In a worker without children: stores progress, at most once a second. Returns 0 or JOBQ_ELEASE;

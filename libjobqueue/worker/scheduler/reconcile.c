@@ -20,9 +20,11 @@ static bool contains(const jobq_batch *batch, jobq_lease_token token)
     return false;
 }
 
-/* Requeues reservations that never arrived. Returns 1 if more may remain, 0, or an error code.
- * A locked one remains until jobq__reconcile_compare_counts notices it. */
-static int requeue_orphans(jobq__scheduler *scheduler)
+/* Requeues the jobs in scheduler->scratch (the store's list of reservations) that this worker does
+ * not know of. Returns 1 if they filled a whole call so that more may remain, otherwise 0 or an
+ * error code. A job that another transaction has locked stays reserved, until
+ * jobq__reconcile_compare_counts causes another try. */
+static int requeue_unknown_jobs(jobq__scheduler *scheduler)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
                               .lease_ms = scheduler->settings->lease_ms,
@@ -43,12 +45,15 @@ static int requeue_orphans(jobq__scheduler *scheduler)
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
     jobq__scheduler_request_fetch(scheduler);
-    scheduler->input.hooks.poll = true;
+    scheduler->input.hooks.poll = true; /* some of the jobs may be `failed` callbacks */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
     return exchange.settle_count == scheduler->settlements->max;
 }
 
-static void drop_missing(jobq__scheduler *scheduler)
+/* Handles this worker's jobs that are missing from the store's list in scheduler->scratch. An
+ * unfinished one has lost its lease. If a finished one was acknowledged in a call whose reply was
+ * lost (maybe_settled), it is reported with an unknown status and freed. */
+static void handle_unreserved_jobs(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->jobs->capacity; i++) {
         jobq__inflight *inflight = &scheduler->jobs->entries[i];
@@ -57,7 +62,7 @@ static void drop_missing(jobq__scheduler *scheduler)
             contains(&scheduler->scratch, inflight->delivery->token))
             continue;
         if (inflight->phase != JOBQ__INFLIGHT_ENDED) {
-            /* The application may have completed the job itself. */
+            /* The application may have completed the job in its own transaction. */
             if (!jobq__jobs_has_done_statement(scheduler, inflight))
                 jobq__jobs_lose_lease(scheduler, inflight);
         } else if (inflight->maybe_settled) {
@@ -79,10 +84,10 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
         jobq__outage_record_failure(scheduler, rc);
         return;
     }
-    rc = requeue_orphans(scheduler);
+    rc = requeue_unknown_jobs(scheduler);
     if (rc < 0)
         return;
-    drop_missing(scheduler);
+    handle_unreserved_jobs(scheduler);
     jobq__control_apply_cancellations(scheduler, &scheduler->scratch);
     scheduler->reconcile->needed = rc > 0;
     scheduler->reconcile->count_mismatches = 0;

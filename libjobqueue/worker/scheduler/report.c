@@ -16,9 +16,13 @@ static bool is_failure(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
+/* Adds an attempt whose outcome was stored to the metrics and the worker's counters. `record` is
+ * NULL if the process that fetched the job has crashed since. The store appends an internal suffix
+ * to a job's group, which jobq__lane_group removes. */
 static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    /* The time for which the job waited in this worker before it started. */
     const int64_t prefetched_ms =
         inflight->ended_mono_ms - inflight->ran_us / 1000 - delivery->delivered_mono_ms;
     const jobq__ended_attempt attempt = {
@@ -46,7 +50,7 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .has_error = inflight->job_error.n > 0,
         .usage = inflight->usage,
         .run_us = inflight->ran_us};
-    int counter = jobq__outcome_counter[inflight->outcome];
+    int counter = jobq__outcome_counter[inflight->outcome]; /* negative if it has none */
 
     jobq__metrics_count_outcome(scheduler->metrics, &attempt, inflight->outcome,
                                 &inflight->disposition);
@@ -60,6 +64,8 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         jobq__scheduler_count(scheduler, JOBQ__COUNT_RETRIED, 1);
 }
 
+/* Emits the events that depend on the store's reply, or that the job's own process cannot emit. Any
+ * failure to store the outcome is reported as job.lease_lost. */
 static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight,
                         int64_t duration_ms, const jobq__job_error *job_error)
 {
@@ -76,13 +82,15 @@ static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflig
         jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, duration_ms, job_error);
 }
 
+/* Logs that a job was postponed for lack of a handler, at most once a minute per name. A job that
+ * has an error was postponed for a more specific reason. */
 static void log_missing_handler(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    bool version = inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    const bool lacks_version = inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 
     if (inflight->disposition.op != JOBQ_OP_RETRY || inflight->job_error.n > 0 ||
-        !jobq__scheduler_should_log(scheduler, version ? "version" : "unknown",
+        !jobq__scheduler_should_log(scheduler, lacks_version ? "version" : "unknown",
                                     jobq__slice_text(delivery->name)))
         return;
     jobq__logger_error(scheduler->logger,
@@ -92,7 +100,7 @@ static void log_missing_handler(jobq__scheduler *scheduler, const jobq__inflight
                        (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
 
-static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static void log_and_emit(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     int64_t duration_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
     bool lacks_handler = jobq__inflight_lacks_handler(inflight);
@@ -113,6 +121,8 @@ static bool is_silent(const jobq__inflight *inflight)
     return inflight->outcome == JOBQ_OUTCOME_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
 }
 
+/* Counts the job's outcome, or the failure to store it. JOBQ_EUNKNOWN means that the reply was
+ * lost, so that neither is certain. */
 static void count_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (inflight->status == 0)
@@ -129,7 +139,7 @@ void jobq__report_settlement(jobq__scheduler *scheduler, const jobq__inflight *i
 {
     count_settlement(scheduler, inflight);
     if (!is_silent(inflight))
-        report_outcome(scheduler, inflight);
+        log_and_emit(scheduler, inflight);
 }
 
 /* Errors are not logged during an outage, which has already been reported. */

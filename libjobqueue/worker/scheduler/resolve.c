@@ -41,6 +41,8 @@ void jobq__resolve_insert(jobq__scheduler *scheduler, const jobq__delivery *deli
     entry->policy = *policy;
 }
 
+/* Whether the job came back unstarted only because its handler had to be looked up first, and can
+ * now wait for its real start in this worker. */
 bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     return inflight->delivery->policy.unresolved && outcome == JOBQ_OUTCOME_UNSTARTED &&

@@ -3,6 +3,14 @@
  * The scheduler tracks a worker's reserved jobs and makes its store calls. This file creates its
  * modules, gathers the input for policy.c and executes the actions that the policy selects. The
  * main action is the exchange, which settles (acknowledges) ended jobs and fetches new ones.
+ *
+ * Terms:
+ * - The dispatcher is the process that runs the scheduler in a worker with child processes.
+ * - The control block is the memory that all processes of the worker share. scheduler->control is
+ *   unrelated: it tracks the pause, restart and cancel requests in the store.
+ * - The coordinator applies rate and concurrency limits, fires schedules and advances batches. Any
+ *   worker may run it, and one run is a "round".
+ * - `want_rescued` is how many jobs of dead workers a fetch may include.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -153,6 +161,7 @@ int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t 
     scheduler->metrics = &worker->queue->metrics;
     scheduler->settings = &worker->run_conf->s;
     scheduler->id = jobq__slice_text(scheduler->control_block->worker_id);
+    /* A worker that rests between jobs, or runs only one, does not prefetch. */
     scheduler->prefetch.fixed_count = scheduler->settings->rest_ms > 0 || scheduler->settings->once
                                           ? 0
                                           : scheduler->settings->prefetch;
@@ -209,7 +218,8 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 
 /* ---- policy input ---------------------------------------------------------------------------- */
 
-/* Paused queues, and queues vetoed by a `looping` listener, count as empty. */
+/* Whether the worker has no jobs and none is ready. Paused queues, and queues vetoed by a `looping`
+ * listener, count as empty. */
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready = input->fetch.vetoed || input->control.all_paused ||
@@ -219,6 +229,7 @@ static bool is_idle(const jobq__policy_input *input)
            input->jobs.unsettled == 0 && !input->fetch.round_pending;
 }
 
+/* Counts the ended jobs, except those that are only being returned unstarted. */
 static int64_t count_results(const jobq__scheduler *scheduler)
 {
     int64_t n = 0;
@@ -234,6 +245,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     input->now_ms = scheduler->now_ms;
+    /* Before an exit on empty queues, look once more for jobs that other workers have returned. */
     if (input->limits.confirm_empty_at_ms > 0 &&
         input->now_ms >= input->limits.confirm_empty_at_ms) {
         input->limits.confirm_empty_at_ms = 0;
@@ -244,6 +256,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->control.stop = atomic_load(&scheduler->control_block->stop);
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
+    /* A child is due for recycling, and the option recycle_scope extends that to all of them. */
     if (atomic_load(&scheduler->control_block->limit_reached))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
@@ -262,6 +275,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
     input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
     input->jobs.postponed = (int64_t)scheduler->jobs->postponed;
+    /* The exact number matters only while outcomes cannot be stored. */
     input->jobs.results = input->outage.failures > 0 || input->jobs.postponed > 0
                               ? count_results(scheduler)
                               : input->jobs.unsettled;
@@ -290,9 +304,9 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
                                                : &scheduler->control->seen_version};
     int rc;
 
-    /* The store would at once report the jobs of queues that the last fetch omitted, and the loop
-     * would spin until another process has finished its round of the coordinator. The same
-     * applies to a queue whose rounds are backing off without a claim. */
+    /* Sleep briefly instead if the store would at once report work that this worker cannot do yet,
+     * which would make the loop spin. That is so if the last fetch left out queues because an
+     * earlier queue awaits a round, or if this worker is delaying a round that is due. */
     if (scheduler->coordination->omitted_queues ||
         scheduler->now_ms < scheduler->coordination->poll_until_ms) {
         const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
@@ -305,7 +319,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     params.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
-    if (scheduler->active->is_watching) {
+    if (scheduler->active->is_watching) { /* the worker has very many queues (active.h) */
         rc = jobq__active_wait(scheduler, params);
     } else {
         params.queue_count = scheduler->active->queue_count;
@@ -322,7 +336,8 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         jobq__outage_record_failure(scheduler, rc);
 }
 
-/* An error is ignored, because the worker's other store calls detect an outage. */
+/* Warns if the store is configured to evict data when its memory is full, as Redis can be. An error
+ * is ignored, because the worker's other store calls detect an outage. */
 static void warn_about_eviction(jobq__scheduler *scheduler)
 {
     jobq_diagnose_params report = {.out = &scheduler->scratch, .eviction_only = true};
@@ -335,16 +350,18 @@ static void warn_about_eviction(jobq__scheduler *scheduler)
                              report.findings->advice);
 }
 
-/* Every renewal but the first also triggers a poll for hook jobs (`failed` callbacks). */
-static void renew(jobq__scheduler *scheduler)
+/* Renews the lease. The first call registers the worker, and each later one also triggers a poll
+ * for hook jobs (`failed` callbacks). */
+static void renew_lease(jobq__scheduler *scheduler)
 {
-    const bool registered = scheduler->registered;
+    const bool was_registered = scheduler->registered;
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
-        scheduler->input.hooks.poll |= registered;
-    if (scheduler->active->is_watching) /* only a fetch activates idle queues (active.c) */
+        scheduler->input.hooks.poll |= was_registered;
+    /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
+    if (scheduler->active->is_watching)
         jobq__scheduler_request_fetch(scheduler);
-    if (!registered && scheduler->registered && scheduler->logger &&
+    if (!was_registered && scheduler->registered && scheduler->logger &&
         jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION)
         warn_about_eviction(scheduler);
 }
@@ -366,11 +383,12 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
         jobq__coordination_run(scheduler);
 }
 
+/* Makes the selected store calls. Each one may fail and start a backoff, which skips the rest. */
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
     if (actions->renew)
-        renew(scheduler);
+        renew_lease(scheduler);
     if (!scheduler->registered)
         return;
     jobq__declarations_store(scheduler);
@@ -389,6 +407,8 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
     jobq__backlogs_tick(scheduler);
 }
 
+/* Sets the worker's exit code, and begins a graceful shutdown if the actions have a stop_reason.
+ * They have none if a worker that is already stopping gives up on storing its results. */
 static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
 {
     uint32_t reason = actions->stop_reason;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler tracks reserved jobs and makes the store calls for them. A pool's dispatcher
- * process and an inline worker (one without children) both use it. In each round they update the
- * policy's input, let policy.c select the actions, and execute them.
+ * The scheduler tracks reserved jobs and makes the store calls for them. It runs in the dispatcher
+ * (the process that fetches jobs for a pool of children), or in an inline worker (one without
+ * children). Both run a loop that updates the input of policy.c, lets it select the actions, and
+ * executes them.
  *
  * The modules have no circular dependencies. Roughly from top to bottom:
  *
@@ -19,7 +20,8 @@
 
 #include "worker/scheduler/state.h"
 
-/* `deliveries` is the table of n deliveries, which the scheduler does not own. */
+/* Creates a scheduler that can hold n jobs. It borrows the n `deliveries`, in which it keeps the
+ * state of each job that must survive a crash of the dispatcher. Returns 0 or an error code. */
 int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t n,
                         jobq__scheduler **scheduler_out);
 void jobq__scheduler_free(jobq__scheduler *scheduler);

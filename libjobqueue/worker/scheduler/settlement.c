@@ -3,6 +3,16 @@
  * Builds the settlements of ended jobs and handles the store's replies. A settlement is the store
  * write that makes a job done, dead or ready again, as decided by the retry policy (the
  * "disposition"). Settlements are sent in an exchange, the store call that also fetches jobs.
+ *
+ * exchange.c calls jobq__settlement_prepare before that call. Afterwards it puts the reply into the
+ * job's `status` and calls jobq__settlement_complete. The status is 0 or an error code:
+ * - JOBQ_EBUSY: another transaction has locked the job. The settlement is postponed and sent again.
+ * - JOBQ_EINVAL: the store rejected a value, for example because it is too large.
+ * - JOBQ_ELEASE: the job is no longer reserved for this worker.
+ * - JOBQ_EUNKNOWN: the same, but an earlier call whose reply was lost may have settled it.
+ *
+ * A "hook" job runs the `failed` callback of a dead job. A handler may consist of steps, as in a
+ * saga, and an "undo" is a function that compensates one step.
  */
 #include "worker/scheduler/settlement.h"
 
@@ -16,7 +26,7 @@
 #include "worker/scheduler/report.h"
 
 enum {
-    RESEND_MIN_MS = 2, /* the commit of another worker or producer ends soon */
+    RESEND_MIN_MS = 2, /* most locks last only until another process has committed */
     RESEND_MAX_MS = 500,
     LOG_LOCK_AFTER_MS = 1000
 };
@@ -44,6 +54,8 @@ bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__infli
     return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
 }
 
+/* Sets when to send the postponed settlements again. `resent` says that they have just been tried,
+ * which doubles the delay. */
 void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent)
 {
     int64_t *delay_ms = &scheduler->settlements->resend_delay_ms;
@@ -83,8 +95,8 @@ static void set_missing_handler_error(jobq__inflight *inflight)
             "no worker had a handler for this job version within unknown_handler_timeout");
 }
 
-static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
-                                     const jobq__inflight *inflight)
+static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
+                                             const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
     const int64_t ended_at_ms =
@@ -115,10 +127,10 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
-/* A job with steps may have undos (compensations) to run before it ends. This reads them from the
- * store and adjusts the disposition. After a store error it postpones the settlement and returns
- * false. */
-static bool review_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* Reads whether the job has undos to run before it ends, and changes its disposition accordingly.
+ * If the job must fail although its handler has returned, review.message is the error. After a
+ * store error, this postpones the settlement and returns false. */
+static bool adjust_for_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
     jobq__undo_review review = {.queue = jobq__slice(delivery->queue, delivery->queue_n),
@@ -152,16 +164,16 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
                               jobq_settlement *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    const bool may_have_steps = delivery->policy.has_attachments || delivery->in_step;
     jobq__ended_delivery ended;
 
     jobq__jobs_decide(scheduler, inflight);
-    if (jobq__undos_need_review(&inflight->disposition, delivery->cause,
-                                delivery->policy.has_attachments || delivery->in_step) &&
-        !review_undos(scheduler, inflight))
+    if (jobq__undos_need_review(&inflight->disposition, delivery->cause, may_have_steps) &&
+        !adjust_for_undos(scheduler, inflight))
         return false;
     jobq__hooks_adjust_disposition(inflight);
     set_missing_handler_error(inflight);
-    ended = describe(scheduler, inflight);
+    ended = describe_attempt(scheduler, inflight);
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
     if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
@@ -169,7 +181,8 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
 }
 
 /* A revision is a new payload for the job's retry. If the store has rejected it, the job fails for
- * good, because the retry must not run with the old payload. */
+ * good, because the retry must not run with the old payload. Returns true in that case, and the
+ * next exchange stores the failure. */
 static bool fail_if_revision_rejected(jobq__inflight *inflight)
 {
     if (inflight->status != JOBQ_EINVAL || jobq__inflight_revision(inflight).n == 0)
@@ -181,7 +194,8 @@ static bool fail_if_revision_rejected(jobq__inflight *inflight)
     return true;
 }
 
-/* If the store rejected a value, the settlement is retried once without the error and result. */
+/* If the store rejected a value, the settlement is retried once without the error and result.
+ * Returns true if it has arranged that retry. */
 static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
@@ -224,7 +238,8 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
         (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
 }
 
-/* A cancel request may have arrived between the review of the undos and the settlement. */
+/* Starts the undos of a job that has just become dead, if a cancel request arrived between
+ * adjust_for_undos and the settlement. */
 static void undo_if_cancelled(jobq__scheduler *scheduler, const char *id)
 {
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
@@ -253,15 +268,17 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
     } else {
         inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
         if (inflight->outcome == JOBQ_OUTCOME_UNSTARTED)
-            inflight->ran_us = -1;
+            inflight->ran_us = -1; /* report no duration */
         jobq__report_settlement(scheduler, inflight);
-        jobq__hooks_record_death(scheduler, inflight);
+        jobq__hooks_poll_if_inserted(scheduler, inflight);
         if (inflight->disposition.leaves_undos && inflight->status == 0)
             undo_if_cancelled(scheduler, inflight->delivery->id);
     }
     jobq__jobs_drop(scheduler, inflight);
 }
 
+/* Reports and frees the ended jobs without storing their outcomes, as if the connection had failed.
+ * A stopping worker does this when it gives up on the store. */
 void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
 {
     scheduler->settlements->abandoned = true;

@@ -14,7 +14,7 @@
 typedef struct {
     jobq_worker *worker;
     jobq__store *store;
-    jobq__control_block *control_block;
+    jobq__control_block *control_block; /* shared by all processes of the worker */
     jobq__logger *logger;
     const jobq__settings *settings;
     jobq__metrics_buffer *metrics;      /* not written to the store yet */
@@ -23,7 +23,7 @@ typedef struct {
     bool registered;                    /* the worker has a record in the store */
     struct jobq__child_state *children; /* NULL if the worker runs handlers itself */
     size_t child_count;
-    int64_t now_ms;                  /* monotonic, read once per round */
+    int64_t now_ms;                  /* monotonic, cached; refreshed in each loop iteration */
     int64_t store_ms, store_mono_ms; /* store time, and the monotonic time when it was read */
     jobq__policy_input input;        /* for policy.c; each module updates its own fields */
     jobq__prefetch prefetch;
@@ -61,6 +61,7 @@ typedef struct {
 
 /* Estimates the time on the store's clock. */
 int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler);
+/* Saves the time that the store has just reported, and refreshes now_ms. */
 void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms);
 /* Extends the watchdog deadline by enough time for one store call plus wait_ms. Call this before
  * blocking, or the supervising master process kills this process as hung. */

@@ -64,8 +64,8 @@ void jobq__weights_init(jobq__scheduler *scheduler)
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
-/* A job that goes back to the store unstarted does not count as usage. It is subtracted before the
- * store has answered, because the same exchange may fetch it again. */
+/* Takes back the usage of a job that this write (`settlement`) returns to the store unstarted. That
+ * is done before the store has answered, because the same exchange may fetch the job again. */
 static void subtract_returned_job(jobq__scheduler *scheduler, const jobq_settlement *settlement)
 {
     if (settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_BLOCK)
@@ -119,8 +119,9 @@ static void normalize_usage(jobq__scheduler *scheduler, size_t count)
     }
 }
 
-/* Returns `want`, scaled by the weight of the first queue relative to the highest weight. Empty
- * queues are ignored, so that they do not make the fetches of the others smaller. */
+/* Returns `want`, scaled by the weight of the first queue relative to the highest weight. A queue
+ * with a low weight thus gets a small batch, and does not hold up the others for long. Empty queues
+ * are ignored, so that they do not make the fetches of the others smaller. */
 static size_t choose_fetch_size(const jobq__scheduler *scheduler, size_t count, size_t want)
 {
     const jobq__weights *state = scheduler->weights;

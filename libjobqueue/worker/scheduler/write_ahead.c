@@ -1,10 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the start of a job's last allowed attempt in the store before the job runs, so that it
- * cannot run twice if the whole worker dies. The store keeps a list of each worker's running jobs
- * (the running list), and counts a crash for them if the worker dies. The job is added to it by the
- * next exchange (the store call that acknowledges and fetches jobs). write_ahead.h explains the
- * rules.
+ * Tracks the writes that must reach the store before a job starts. There are three kinds
+ * (JOBQ__WRITE_AHEAD_*):
+ * - START adds the job to the running list, the store's list of this worker's running jobs. If the
+ *   worker dies, only listed jobs count as crashed. A job's last allowed attempt must be listed, or
+ *   it could run twice. So must a job that was "rescued" from a dead worker, which it may have
+ *   killed.
+ * - KEY releases the unique key of a job that is unique only until it starts.
+ * - RATE reports the start to the job's rate limit.
+ *
+ * assign.c requests the writes when a child process has room for the job. They are sent in the next
+ * exchange (the store call that acknowledges and fetches jobs). This file adds START to that call,
+ * and progress.c adds the other two.
  */
 #include "worker/scheduler/write_ahead.h"
 
@@ -24,28 +31,33 @@ uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued)
     return flags;
 }
 
-static bool records_start(const jobq__inflight *inflight)
+static bool must_be_listed(const jobq__inflight *inflight)
 {
     return inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_START;
 }
 
+/* Whether a store call has failed since a job that needs START was fetched. Its reservation may
+ * have been lost, so it must be fetched again. */
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    return records_start(inflight) &&
+    return must_be_listed(inflight) &&
            inflight->delivery->delivered_mono_ms <= scheduler->outage->last_failure_ms;
 }
 
+/* Returns the KEY and RATE writes that the job still needs. marked_running tracks START. */
 uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight)
 {
     return inflight->delivery->write_ahead & (JOBQ__WRITE_AHEAD_KEY | JOBQ__WRITE_AHEAD_RATE) &
            (uint8_t)~inflight->writes_done;
 }
 
+/* Notes that a child has room for the job, and requests the writes that it still needs. Returns
+ * true if there are any, so that the job must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    inflight->has_free_slot = true;
+    inflight->has_room_in_child = true;
     inflight->writes_wanted = jobq__write_ahead_missing(inflight);
-    if (!inflight->writes_wanted && (inflight->marked_running || !records_start(inflight)))
+    if (!inflight->writes_wanted && (inflight->marked_running || !must_be_listed(inflight)))
         return false;
     scheduler->write_ahead->pending++;
     return true;
@@ -55,7 +67,7 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next) {
-        inflight->has_free_slot = false;
+        inflight->has_room_in_child = false;
         inflight->writes_wanted = 0;
     }
     scheduler->write_ahead->pending = 0;
@@ -82,12 +94,14 @@ static size_t list_unfinished(jobq__scheduler *scheduler)
     return n;
 }
 
-/* A finished attempt stays listed until its result is stored. */
+/* Appends the finished attempts, which stay listed until their outcome is stored, and returns the
+ * list's new length. An exchange passes only_postponed, because it stores all outcomes itself,
+ * except those that were postponed by a database lock. */
 static size_t add_ended(jobq__scheduler *scheduler, size_t n, bool only_postponed)
 {
     for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)
-        if (inflight->marked_running && !inflight->lost && records_start(inflight) &&
+        if (inflight->marked_running && !inflight->lost && must_be_listed(inflight) &&
             jobq__outcome_was_started(inflight->outcome) &&
             (inflight->postponed || !only_postponed))
             scheduler->write_ahead->running[n++] = inflight->delivery->token;
@@ -102,9 +116,11 @@ size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
 /* Whether a child has room for the job, and its start has yet to be recorded. */
 static bool is_requested(const jobq__inflight *inflight)
 {
-    return inflight->has_free_slot && records_start(inflight) && !inflight->marked_running;
+    return inflight->has_room_in_child && must_be_listed(inflight) && !inflight->marked_running;
 }
 
+/* Adds the requested starts to the exchange. The store replaces the whole running list, so the jobs
+ * that are listed already are sent again. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     size_t marked, n;
