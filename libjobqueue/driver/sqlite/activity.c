@@ -1,24 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
- * The activity log (jobq_activity in driver/interface.h). Its writes are not worth an fsync.
+ * Stores the activity log, from which the dashboard and the commands read metrics, recently
+ * completed jobs and past queue lengths. Workers add the entries and trim the log.
+ * driver/interface.h describes an entry (jobq_activity) and the four operations.
+ *
+ * Losing the latest entries in a power failure is harmless, so these commits skip the fsync.
  */
 #include "driver/sqlite/sql/queries/activity.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-static int add_entry(sqlite_store *store, const jobq_activity *e)
+static int add_entry(sqlite_store *store, const jobq_activity *entry)
 {
     int64_t queue;
     int rc = 0;
 
-    if (e->kind == JOBQ_ACTIVITY_METRICS) /* maintenance may have deleted the empty queue */
-        rc = jobq__sqlite_queue_id(store, e->queue, /* create */ true, &queue);
+    /* A queue must be listed while it has metrics, but maintenance may have deleted its row. */
+    if (entry->kind == JOBQ_ACTIVITY_METRICS)
+        rc = jobq__sqlite_queue_id(store, entry->queue, /* create */ true, &queue);
     if (rc < 0)
         return rc;
-    return jobq__sqlite_execute(store, SQL_ADD_ACTIVITY,
-                                ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms),
-                                     BLOB(e->label), INTEGER(e->weight), INTEGER(e->sums[0]),
-                                     INTEGER(e->sums[1]), INTEGER(e->sums[2]), INTEGER(e->sums[3]),
-                                     INTEGER(e->peak), BLOB(e->data)));
+    return jobq__sqlite_execute(
+        store, SQL_ADD_ACTIVITY,
+        ARGS(INTEGER(entry->kind), STRING(entry->queue), INTEGER(entry->at_ms), BLOB(entry->label),
+             INTEGER(entry->weight), INTEGER(entry->sums[0]), INTEGER(entry->sums[1]),
+             INTEGER(entry->sums[2]), INTEGER(entry->sums[3]), INTEGER(entry->peak),
+             BLOB(entry->data)));
 }
 
 int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t count)
@@ -54,6 +60,7 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
+
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     if (rc == 0)
         rc = jobq__sqlite_execute(
@@ -66,6 +73,7 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
+/* Reads the queue's oldest entries into range->entries, and deletes them. */
 static int pop_entries(sqlite_store *store, jobq_activity_range *range)
 {
     sqlite_rows rows = jobq__sqlite_query(
@@ -73,10 +81,10 @@ static int pop_entries(sqlite_store *store, jobq_activity_range *range)
         ARGS(INTEGER(range->kind), STRING(range->queue), INTEGER(JOBQ__ENTRIES_PER_POP)));
     int rc = jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
 
-    for (const jobq_activity *e = range->entries; e && rc == 0; e = e->next)
-        rc = jobq__sqlite_execute(
-            store, SQL_DELETE_ACTIVITY,
-            ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms), BLOB(e->label)));
+    for (const jobq_activity *entry = range->entries; entry && rc == 0; entry = entry->next)
+        rc = jobq__sqlite_execute(store, SQL_DELETE_ACTIVITY,
+                                  ARGS(INTEGER(entry->kind), STRING(entry->queue),
+                                       INTEGER(entry->at_ms), BLOB(entry->label)));
     return rc;
 }
 

@@ -1,13 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments in one transaction. A call that only reads takes no lock.
+ * Changes and reads a job's attachments: the key-value pairs in which a job with steps keeps its
+ * step results and the signals that were sent to it. One call (jobq_attachments in
+ * driver/interface.h) does the following in one transaction, as far as it is asked to:
+ *
+ * 1. It finds the job. If the caller is a worker, that must still hold the job's reservation.
+ * 2. It writes or deletes keys. Writing the key that the job awaits ends the job's delay, which is
+ *    how a signal wakes a suspended job.
+ * 3. It records which key the job awaits from now on.
+ * 4. It reads all attachments.
+ *
+ * A call that only reads takes no lock.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* The job whose attachments a call uses. */
 typedef struct {
-    int64_t queue, seq;
-    bool has_attachments, is_waiting;
+    int64_t queue, seq; /* the primary keys of its queue and of the job */
+    bool has_attachments, awaits_key;
 } owner;
 
 static int set_has_attachments(sqlite_store *store, int64_t seq, bool value)
@@ -32,32 +43,45 @@ int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sq
     return rc ? rc : jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
 }
 
-/* Sets a->result if the call must not proceed. */
-static int find_owner(sqlite_store *store, jobq_attachments *a, owner *job)
+/* Sets params->result if the job is missing, is not reserved by the calling worker, or is done and
+ * therefore cannot be written. */
+static int find_owner(sqlite_store *store, jobq_attachments *params, owner *job)
 {
-    enum { QUEUE, SEQ, IS_DONE, HAS_ATTACHMENTS, IS_WAITING, COLUMNS };
+    enum { QUEUE, SEQ, IS_DONE, HAS_ATTACHMENTS, AWAITS_KEY, COLUMNS };
     int64_t row[COLUMNS] = {0};
-    int rc = jobq__sqlite_select(store, SQL_FIND_ATTACHMENT_OWNER,
-                                 ARGS(STRING(a->id), STRING(a->queue), STRING(a->worker),
-                                      INTEGER(jobq__sql_token_seq(a->token)),
-                                      INTEGER(jobq__sql_token_nonce(a->token))),
-                                 row, COLUMNS);
+    const int found =
+        jobq__sqlite_select(store, SQL_FIND_ATTACHMENT_OWNER,
+                            ARGS(STRING(params->id), STRING(params->queue), STRING(params->worker),
+                                 INTEGER(jobq__sql_token_seq(params->token)),
+                                 INTEGER(jobq__sql_token_nonce(params->token))),
+                            row, COLUMNS);
 
-    if (rc <= 0 || (row[IS_DONE] && a->write_count > 0)) {
-        a->result = a->worker.p ? JOBQ_ELEASE : JOBQ_ENOTFOUND;
-        return rc < 0 ? rc : 0;
+    if (found <= 0 || (row[IS_DONE] && params->write_count > 0)) {
+        params->result = params->worker.p ? JOBQ_ELEASE : JOBQ_ENOTFOUND;
+        return found < 0 ? found : 0;
     }
     *job = (owner){.queue = row[QUEUE],
                    .seq = row[SEQ],
                    .has_attachments = row[HAS_ATTACHMENTS],
-                   .is_waiting = row[IS_WAITING]};
-    rc = 0;
-    for (size_t i = 0; a->only_new && job->has_attachments && i < a->write_count && rc == 0; i++)
-        rc = jobq__sqlite_select(
+                   .awaits_key = row[AWAITS_KEY]};
+    params->result = 0;
+    return 0;
+}
+
+/* Sets params->result if one of the keys to write exists already. */
+static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, const owner *job)
+{
+    for (size_t i = 0; i < params->write_count && params->result == 0; i++) {
+        const int found = jobq__sqlite_select(
             store, SQL_GET_ATTACHMENT,
-            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(a->writes[i].key)), NULL, 0);
-    a->result = rc > 0 ? JOBQ_EEXISTS : 0;
-    return rc < 0 ? rc : 0;
+            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(params->writes[i].key)), NULL, 0);
+
+        if (found < 0)
+            return found;
+        if (found)
+            params->result = JOBQ_EEXISTS;
+    }
+    return 0;
 }
 
 /* Ends the wait if the job awaits `key`, and makes the job due if it is delayed. */
@@ -70,7 +94,7 @@ static int end_wait(sqlite_store *store, owner *job, jobq_slice key, int64_t now
     return jobq__sqlite_end_delay(store, job->seq, now_ms);
 }
 
-static int write_all(sqlite_store *store, const jobq_attachments *a, owner *job)
+static int write_all(sqlite_store *store, const jobq_attachments *params, owner *job)
 {
     int rc = 0;
 
@@ -81,69 +105,78 @@ static int write_all(sqlite_store *store, const jobq_attachments *a, owner *job)
         rc = rc ? rc : set_has_attachments(store, job->seq, true);
         job->has_attachments = true;
     }
-    for (size_t i = 0; i < a->write_count && rc == 0; i++) {
-        const jobq_kv *item = &a->writes[i];
+    for (size_t i = 0; i < params->write_count && rc == 0; i++) {
+        const jobq_kv *item = &params->writes[i];
 
         rc = jobq__sqlite_execute(
             store, item->value.p ? SQL_PUT_ATTACHMENT : SQL_DELETE_ATTACHMENT,
             ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(item->key), BLOB(item->value)));
-        if (rc == 0 && job->is_waiting)
-            rc = end_wait(store, job, item->key, a->now_ms);
+        if (rc == 0 && job->awaits_key)
+            rc = end_wait(store, job, item->key, params->now_ms);
     }
     return rc;
 }
 
-static int set_awaited(sqlite_store *store, jobq_attachments *a, const owner *job)
+/* Records the key that the job awaits. If that key exists already, the job need not wait, and the
+ * caller gets its value instead. */
+static int set_awaited(sqlite_store *store, jobq_attachments *params, const owner *job)
 {
     int rc = 0;
 
-    if (a->awaited.p && job->has_attachments)
+    if (params->awaited.p && job->has_attachments)
         rc = jobq__sqlite_select_bytes(
             store, SQL_GET_ATTACHMENT,
-            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(a->awaited)), a->out,
-            &a->awaited_value);
-    if (rc < 0 || (!a->awaited.p && !job->is_waiting))
+            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(params->awaited)), params->out,
+            &params->awaited_value);
+    if (rc < 0 || (!params->awaited.p && !job->awaits_key))
         return rc;
     return jobq__sqlite_execute(
         store, SQL_SET_AWAITED,
-        ARGS(INTEGER(job->seq), BLOB(a->awaited_value.p ? NO_DATA : a->awaited)));
+        ARGS(INTEGER(job->seq), BLOB(params->awaited_value.p ? NO_DATA : params->awaited)));
 }
 
-static int read_all(sqlite_store *store, jobq_attachments *a, const owner *job)
+static int read_all(sqlite_store *store, jobq_attachments *params, const owner *job)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_ATTACHMENTS,
                                           ARGS(INTEGER(job->queue), INTEGER(job->seq)));
     const int rc = jobq__sqlite_next(&rows);
 
-    return jobq__sqlite_end_query(&rows, rc > 0 ? jobq__sql_read_attachments(&rows.base, a) : rc);
+    return jobq__sqlite_end_query(&rows,
+                                  rc > 0 ? jobq__sql_read_attachments(&rows.base, params) : rc);
 }
 
 /* A worker may use the disk's last free space, because finishing its job releases space. */
-static int change(sqlite_store *store, jobq_attachments *a, owner *job)
+static int change(sqlite_store *store, jobq_attachments *params, owner *job)
 {
-    const int rc = a->write_count > 0 ? write_all(store, a, job) : 0;
+    const int rc = params->write_count > 0 ? write_all(store, params, job) : 0;
 
     if (rc < 0)
         return rc;
-    return a->worker.p ? set_awaited(store, a, job) : jobq__sqlite_check_room(store);
+    return params->worker.p ? set_awaited(store, params, job) : jobq__sqlite_check_room(store);
 }
 
-int jobq__sqlite_attachments(void *store, jobq_attachments *a)
+int jobq__sqlite_attachments(void *store, jobq_attachments *params)
 {
-    const bool changes = a->write_count > 0 || a->awaited.p;
+    const bool changes = params->write_count > 0 || params->awaited.p;
     owner job = {0};
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
+
     rc = changes ? jobq__sqlite_begin(store) : jobq__sqlite_begin_read(store);
     if (rc < 0)
         return jobq__sqlite_leave(store, rc);
-    a->now_ms = jobq__sqlite_clock_ms(store);
-    rc = find_owner(store, a, &job);
-    if (rc == 0 && a->result == 0 && changes)
-        rc = change(store, a, &job);
-    if (rc == 0 && a->result == 0 && a->read && job.has_attachments)
-        rc = read_all(store, a, &job);
+    params->now_ms = jobq__sqlite_clock_ms(store);
+    rc = find_owner(store, params, &job);
+    if (rc == 0 && params->only_new && job.has_attachments)
+        rc = check_keys_are_new(store, params, &job);
+    if (rc < 0 || params->result != 0)
+        return jobq__sqlite_leave_transaction(store, rc);
+
+    if (changes)
+        rc = change(store, params, &job);
+    if (rc == 0 && params->read && job.has_attachments)
+        rc = read_all(store, params, &job);
     return jobq__sqlite_leave_transaction(store, rc);
 }

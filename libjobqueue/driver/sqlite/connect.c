@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes connections. A connection to a file is never open across a fork, because the
- * child process would inherit SQLite's in-memory lock state without the locks. The connection of a
- * memory store stays open until the store is closed.
+ * Opens and closes connections. Every operation of the driver starts with jobq__sqlite_enter, which
+ * connects if necessary, and ends with jobq__sqlite_leave, which cleans up after errors.
+ *
+ * A connection to a file is never open across a fork, because the child process would inherit
+ * SQLite's in-memory lock state without the locks. The connection of a memory store stays open
+ * until the store is closed.
  */
 #include <pthread.h>
 #include <stdlib.h>
@@ -15,7 +18,10 @@
 #include "util/lock_fd.h"
 #include "util/rng.h"
 
+/* A frame is one page in the write-ahead log (WAL). */
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
+/* The file that reserves disk space (space.c) must grow with the database. Its size is checked
+ * whenever the length of the WAL has changed by this many frames. */
 enum { RESERVE_CHECK_FRAMES = 64 };
 enum { OPEN_FLAGS = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE };
 
@@ -27,16 +33,16 @@ static pthread_once_t fork_once = PTHREAD_ONCE_INIT;
 static bool forking; /* atomic; gives a fork priority over threads that start new calls */
 
 /* Takes exclusive use of the store. Only a call and a fork in another thread compete for it. */
-static void claim(sqlite_store *store, bool for_fork)
+static void lock_store(sqlite_store *store, bool for_fork)
 {
-    const struct timespec pause = {0, 100000};
+    const struct timespec pause = {.tv_nsec = 100000};
 
     while ((!for_fork && __atomic_load_n(&forking, __ATOMIC_RELAXED)) ||
            __atomic_exchange_n(&store->busy, 1, __ATOMIC_ACQUIRE))
         nanosleep(&pause, NULL);
 }
 
-static void release(sqlite_store *store)
+static void unlock_store(sqlite_store *store)
 {
     __atomic_store_n(&store->busy, 0, __ATOMIC_RELEASE);
 }
@@ -50,6 +56,7 @@ static void disconnect(sqlite_store *store)
         sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
         jobq__sqlite_remove_orphaned_wal(store);
     }
+
     sqlite3_close(store->db);
     store->schema_cookie = 0;
     store->checked_version = -1;
@@ -66,7 +73,7 @@ static void before_fork(void)
     pthread_mutex_lock(&stores_lock);
     __atomic_store_n(&forking, true, __ATOMIC_RELAXED);
     for (sqlite_store *store = stores; store; store = store->next) {
-        claim(store, /* for_fork */ true);
+        lock_store(store, /* for_fork */ true);
         if (store->in_memory)
             continue;
         if (store->db)
@@ -78,7 +85,7 @@ static void before_fork(void)
 static void after_fork(void)
 {
     for (sqlite_store *store = stores; store; store = store->next)
-        release(store);
+        unlock_store(store);
     __atomic_store_n(&forking, false, __ATOMIC_RELAXED);
     pthread_mutex_unlock(&stores_lock);
 }
@@ -103,9 +110,9 @@ void jobq__sqlite_register(sqlite_store *store)
 
 void jobq__sqlite_unregister(sqlite_store *store)
 {
-    claim(store, /* for_fork */ false);
+    lock_store(store, /* for_fork */ false);
     disconnect(store);
-    release(store);
+    unlock_store(store);
     pthread_mutex_lock(&stores_lock);
     *store->link = store->next;
     if (store->next)
@@ -115,19 +122,20 @@ void jobq__sqlite_unregister(sqlite_store *store)
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
-/* The busy handler. It sleeps for a random 0.3 to 1.2 ms, later up to 5 ms, until the deadline. */
+/* SQLite's busy handler. It sleeps for a random time, so that waiting processes do not retry in
+ * step. Returns 1 to try again, or 0 at the call's deadline. */
 static int wait_for_lock(void *user_data, int attempts)
 {
+    enum { MIN_DELAY_US = 300, EARLY_JITTER_US = 900, LATE_JITTER_US = 4700, EARLY_ATTEMPTS = 100 };
     const sqlite_store *store = user_data;
-    int64_t now_us = jobq__clock_mono_us(), delay_us;
-    struct timespec delay = {0, 0};
+    const int64_t left_us = store->deadline_us - jobq__clock_mono_us();
+    const int jitter_us = attempts < EARLY_ATTEMPTS ? EARLY_JITTER_US : LATE_JITTER_US;
+    int64_t delay_us;
 
-    if (now_us >= store->deadline_us)
+    if (left_us <= 0)
         return 0;
-    delay_us = 300 + (int64_t)(jobq__rng_unit() * (attempts < 100 ? 900 : 4700));
-    delay_us = delay_us < store->deadline_us - now_us ? delay_us : store->deadline_us - now_us;
-    delay.tv_nsec = delay_us * 1000;
-    nanosleep(&delay, NULL);
+    delay_us = jobq__min(MIN_DELAY_US + (int64_t)(jobq__rng_unit() * jitter_us), left_us);
+    nanosleep(&(struct timespec){.tv_nsec = delay_us * 1000}, NULL);
     return 1;
 }
 
@@ -150,11 +158,17 @@ static int check_encoding(sqlite_store *store)
 static int enable_wal(sqlite_store *store)
 {
     char mode[16] = "";
-    int code, attempts = 0;
 
-    while ((code = jobq__sqlite_select_once(store, SQL_ENABLE_WAL, mode, sizeof(mode)) & 0xff))
-        if ((code != SQLITE_BUSY && code != SQLITE_LOCKED) || !wait_for_lock(store, attempts++))
+    for (int attempts = 0;; attempts++) {
+        const int code =
+            jobq__sqlite_select_once(store, SQL_ENABLE_WAL, mode, sizeof(mode)) & PRIMARY_CODE_MASK;
+        const bool is_locked = code == SQLITE_BUSY || code == SQLITE_LOCKED;
+
+        if (code == SQLITE_OK)
+            break;
+        if (!is_locked || !wait_for_lock(store, attempts))
             return jobq__sqlite_error(store, "opening the database");
+    }
     if (strcmp(mode, "wal") == 0)
         return 0;
     return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
@@ -187,12 +201,14 @@ static int configure(sqlite_store *store, bool may_create)
     sqlite3_busy_handler(store->db, wait_for_lock, store);
     if (sqlite3_exec(store->db, SQL_CONFIGURE_CONNECTION, NULL, NULL, NULL) != SQLITE_OK)
         return jobq__sqlite_error(store, "opening the database");
+
     rc = check_encoding(store);
     rc = rc < 0 ? rc : enable_wal(store);
     if (rc < 0)
         return rc;
+
     sqlite3_wal_hook(store->db, checkpoint, store);
-    /* The first commit leads to a check. A connection that only reads creates no reserve. */
+    /* With these values the first commit checks the reserve file, and a read does not. */
     store->wal_frames = store->reserve_checked_at = -RESERVE_CHECK_FRAMES;
     rc = jobq__sqlite_set_sync(store, store->full_sync);
     if (rc == 0)
@@ -224,7 +240,7 @@ static int connect_to_file(sqlite_store *store, bool may_create)
 
     if (rc < 0)
         return rc;
-    jobq__sqlite_use_reserve_if_needed(store);
+    jobq__sqlite_free_reserved_space_if_low(store);
     if (sqlite3_open_v2(store->path, &store->db, OPEN_FLAGS, jobq__sqlite_vfs()))
         rc = jobq__sqlite_error(store, "opening the database");
     else
@@ -255,7 +271,7 @@ static int enter(sqlite_store *store, bool may_create)
 {
     int rc = 0;
 
-    claim(store, /* for_fork */ false);
+    lock_store(store, /* for_fork */ false);
     store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
     if (!store->db)
         rc = connect_store(store, may_create);
@@ -281,7 +297,7 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     if (rc == 0 && store->db &&
         abs(store->wal_frames - store->reserve_checked_at) >= RESERVE_CHECK_FRAMES) {
         store->reserve_checked_at = store->wal_frames;
-        jobq__sqlite_grow_reserve(store);
+        jobq__sqlite_grow_reserve_file(store);
     }
     if (store->broken && !store->in_memory) {
         struct jobq_error saved;
@@ -290,7 +306,7 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
         disconnect(store);
         jobq__error_restore(&saved);
     }
-    release(store);
+    unlock_store(store);
     return rc;
 }
 
@@ -323,9 +339,9 @@ bool jobq__sqlite_can_persist(void *handle)
     sqlite_store *store = handle;
     char count[16] = "";
 
-    claim(store, /* for_fork */ false);
+    lock_store(store, /* for_fork */ false);
     if (store->db)
         jobq__sqlite_select_once(store, SQL_COUNT_APPLICATION_TABLES, count, sizeof(count));
-    release(store);
+    unlock_store(store);
     return strcmp(count, "0") == 0;
 }

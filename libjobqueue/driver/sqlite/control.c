@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling and clearing. Changes that concern workers increment a counter,
- * the control version, which each worker compares with the last value it saw. A restart also
- * increments the generation, which makes the running workers restart.
+ * The operations with which an operator pauses queues, restarts workers, cancels jobs and clears a
+ * queue. driver/interface.h describes their parameters.
+ *
+ * Changes that concern workers increment a counter, the control version, which each worker compares
+ * with the last value it saw. A restart also increments a second counter, the generation, which
+ * makes the running workers restart.
  */
 #include "driver/sqlite/sql/queries/control.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -46,48 +49,60 @@ int jobq__sqlite_control(void *store, jobq_control *control)
     return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control));
 }
 
+/* Makes the waiting job whose primary key is `seq` dead, or deletes it. */
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
-    int rc = jobq__sqlite_unschedule(store, seq);
+    int rc = jobq__sqlite_remove_index_entry(store, seq);
 
     if (rc < 0)
         return rc;
     if (params->deletes)
         return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
+
     rc = jobq__sqlite_execute(store, SQL_CANCEL_WAITING_JOB,
                               ARGS(INTEGER(seq), INTEGER(now_ms), INTEGER(params->reason),
                                    INTEGER(params->history.p != NULL), INTEGER(params->keep_ms)));
-    rc = rc ? rc
-            : jobq__sqlite_change_job(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
+    if (rc == 0)
+        rc = jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, params->history);
     /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__sqlite_add_failure_hook(store, params->failure_hook, now_ms);
 }
 
+/* Only its worker can stop a reserved job, so this stores a request for it, or withdraws one. */
+static int cancel_reserved(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
+{
+    const int request = params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
+    int rc;
+
+    if (params->withdraws)
+        return jobq__sqlite_execute(store, SQL_WITHDRAW_CANCEL, ARGS(INTEGER(seq)));
+    rc = jobq__sqlite_execute(store, SQL_REQUEST_CANCEL, ARGS(INTEGER(seq), INTEGER(request)));
+    return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
+}
+
 static int cancel(sqlite_store *store, jobq_cancel_params *params)
 {
     enum { SEQ, IS_RESERVED, HAS_ATTACHMENTS, COLUMNS };
-    const int request = params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     int64_t job[COLUMNS];
-    int rc = jobq__sqlite_select(store, SQL_FIND_LIVE_JOB, ARGS(STRING(params->id)), job, COLUMNS);
+    const int found =
+        jobq__sqlite_select(store, SQL_FIND_LIVE_JOB, ARGS(STRING(params->id)), job, COLUMNS);
 
-    if (rc > 0 && ((params->only_reserved && !job[IS_RESERVED]) ||
-                   (params->skip_with_attachments && job[HAS_ATTACHMENTS])))
-        rc = 0;
-    params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
-    if (rc <= 0)
-        return rc;
-    if (!job[IS_RESERVED])
-        return cancel_waiting(store, params, job[SEQ]);
-    /* The job is reserved, so only its worker can stop it. */
-    params->result = JOBQ_EEXISTS;
-    if (params->only_waiting)
+    params->result = JOBQ_ENOTFOUND;
+    if (found <= 0)
+        return found;
+    if (params->only_reserved && !job[IS_RESERVED])
         return 0;
-    if (params->withdraws)
-        return jobq__sqlite_execute(store, SQL_WITHDRAW_CANCEL, ARGS(INTEGER(job[SEQ])));
-    rc = jobq__sqlite_execute(store, SQL_REQUEST_CANCEL, ARGS(INTEGER(job[SEQ]), INTEGER(request)));
-    return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
+    if (params->skip_with_attachments && job[HAS_ATTACHMENTS])
+        return 0;
+
+    if (job[IS_RESERVED]) {
+        params->result = JOBQ_EEXISTS; /* tells the caller that the job has not ended yet */
+        return params->only_waiting ? 0 : cancel_reserved(store, params, job[SEQ]);
+    }
+    params->result = 0;
+    return cancel_waiting(store, params, job[SEQ]);
 }
 
 int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
@@ -101,6 +116,8 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
+/* Deletes up to `limit` waiting jobs. With keeps_attached, it stops at a job that has attachments
+ * (stored steps or signals), and leaves the rest to the caller. */
 static int clear(sqlite_store *store, jobq_clear_params *params)
 {
     enum { SEQ, HAS_ATTACHMENTS, COLUMNS };
@@ -112,9 +129,11 @@ static int clear(sqlite_store *store, jobq_clear_params *params)
     if (rc < 0 || queue == 0)
         return rc;
     for (; rc == 0 && params->cleared < params->limit; params->cleared++) {
-        rc = jobq__sqlite_select(store, SQL_FIRST_WAITING_JOB, ARGS(INTEGER(queue)), job, COLUMNS);
-        if (rc <= 0)
-            return rc;
+        const int found =
+            jobq__sqlite_select(store, SQL_FIRST_WAITING_JOB, ARGS(INTEGER(queue)), job, COLUMNS);
+
+        if (found <= 0)
+            return found;
         if (params->keeps_attached && job[HAS_ATTACHMENTS])
             return 0;
         rc = jobq__sqlite_delete_waiting_job(store, job[SEQ]);

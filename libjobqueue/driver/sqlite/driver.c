@@ -17,7 +17,7 @@ enum {
     DEFAULT_TIMEOUT_MS = 5000
 };
 
-static char *join(const char *p, size_t n, const char *suffix)
+static char *copy_with_suffix(const char *p, size_t n, const char *suffix)
 {
     const size_t size = n + strlen(suffix) + 1;
     char *joined = jobq__alloc(size);
@@ -34,11 +34,12 @@ static bool set_paths(sqlite_store *store, jobq_slice path)
 
     while (directory_length > 0 && p[directory_length - 1] != '/')
         directory_length--;
-    store->path = join(p, path.n, "");
-    store->wal_path = join(p, path.n, "-wal");
-    store->shm_path = join(p, path.n, "-shm");
-    store->reserve_path = join(p, path.n, "-reserve");
-    store->directory = directory_length ? join(p, directory_length, "") : join(".", 1, "");
+    store->path = copy_with_suffix(p, path.n, "");
+    store->wal_path = copy_with_suffix(p, path.n, "-wal");
+    store->shm_path = copy_with_suffix(p, path.n, "-shm");
+    store->reserve_path = copy_with_suffix(p, path.n, "-reserve");
+    store->directory =
+        directory_length ? copy_with_suffix(p, directory_length, "") : copy_with_suffix(".", 1, "");
     return store->path && store->wal_path && store->shm_path && store->reserve_path &&
            store->directory;
 }
@@ -75,9 +76,11 @@ static int create_store(const jobq_driver_config *config, bool in_memory, void *
 
     if (rc < 0)
         return rc;
+
     store = jobq__zalloc(sizeof(*store));
     if (!store)
         return jobq__error_nomem();
+
     store->in_memory = in_memory;
     store->migrate = config->migrate;
     store->full_sync = !config->synchronous || strcmp(config->synchronous, "normal") != 0;

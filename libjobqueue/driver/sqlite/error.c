@@ -44,13 +44,15 @@ static bool is_read_only(const sqlite_store *store)
 
 static bool is_disk_full(const sqlite_store *store)
 {
-    return jobq__sqlite_free_bytes(store) < 65536;
+    enum { MIN_FREE_BYTES = 64 * 1024 };
+
+    return jobq__sqlite_free_bytes(store) < MIN_FREE_BYTES;
 }
 
 /* SQLite also reports "cannot open" for a read-only file system, and "I/O error" for a full one. */
 static int refine_code(const sqlite_store *store, int native)
 {
-    const int primary = native & 0xff;
+    const int primary = native & PRIMARY_CODE_MASK;
 
     if (primary == SQLITE_CANTOPEN && is_read_only(store))
         return SQLITE_READONLY;
@@ -63,7 +65,7 @@ int jobq__sqlite_error(sqlite_store *store, const char *activity)
 {
     /* Without a connection, SQLite reports "out of memory". */
     const int native = refine_code(store, sqlite3_extended_errcode(store->db));
-    const int primary = native & 0xff;
+    const int primary = native & PRIMARY_CODE_MASK;
     size_t i = 0;
 
     if (store->db && primary != SQLITE_BUSY && store->inode && !jobq__sqlite_is_same_file(store))

@@ -2,6 +2,10 @@
  *
  * The exchange: one transaction that records the outcomes of a worker's finished jobs (settle.c),
  * stores the list of its running jobs, and reserves its next jobs (reserve.c).
+ *
+ * It also tells the worker when maintenance is next due, and whether a pause, restart or cancel
+ * request has arrived (the control version). SQLite has a single write lock, so a worker that has
+ * nothing to record takes it only if a job is ready.
  */
 #include "driver/sqlite/sqlite.h"
 
@@ -20,19 +24,12 @@ static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange)
     return rc ? rc : jobq__sqlite_control_version(store, &exchange->control_version);
 }
 
-/* Returns 1 if the exchange needs the write lock. If nothing is ready and nothing must be written,
- * fills in the output and returns 0. */
-static int needs_write_lock(sqlite_store *store, jobq_exchange *exchange)
+/* Fills in the output of an exchange that has nothing to record or reserve. Takes no lock. */
+static int report_idle(sqlite_store *store, jobq_exchange *exchange)
 {
     sqlite_worker worker;
-    int64_t due_ms;
-    int rc;
+    int rc = jobq__sqlite_report_status(store, exchange, /* reserved */ 0);
 
-    if (jobq__exchange_must_persist(exchange))
-        return 1;
-    rc = jobq__sqlite_poll(store, exchange->queues, exchange->want ? exchange->queue_count : 0,
-                           /* include_rounds */ false, &due_ms, &exchange->control_version);
-    rc = rc ? rc : jobq__sqlite_report_status(store, exchange, /* reserved */ 0);
     rc = rc ? rc : jobq__sqlite_find_worker(store, exchange->worker, &worker);
     if (rc != 0)
         return rc;
@@ -43,18 +40,28 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *exchange)
 static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
 {
     const jobq__sql_batch_end before = jobq__sql_end_of_batch(exchange->out);
-    int rc = needs_write_lock(store, exchange);
+    int rc;
 
-    if (rc <= 0)
-        return rc;
-    /* Outcomes and the list of running jobs must survive a power failure. A reservation alone needs
-     * no fsync, because losing it only leaves the jobs ready. */
-    rc = jobq__exchange_must_persist(exchange)
-             ? jobq__sqlite_begin(store)
-             : jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    if (jobq__exchange_must_persist(exchange)) {
+        rc = jobq__sqlite_begin(store);
+    } else {
+        const size_t queue_count = exchange->want ? exchange->queue_count : 0;
+        int64_t due_ms;
+        const int has_ready_job =
+            jobq__sqlite_poll(store, exchange->queues, queue_count, /* include_rounds */ false,
+                              &due_ms, &exchange->control_version);
+
+        if (has_ready_job < 0)
+            return has_ready_job;
+        if (!has_ready_job)
+            return report_idle(store, exchange);
+        /* A reservation alone needs no fsync, because losing it only leaves the jobs ready. */
+        rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    }
+
     if (rc == 0)
         rc = jobq__sqlite_finish(store, settle_and_reserve(store, exchange));
-    if (rc < 0)
+    if (rc < 0) /* the reservations were rolled back, so the worker must not get these jobs */
         jobq__sql_truncate_batch(exchange->out, before);
     return rc;
 }
@@ -70,7 +77,7 @@ static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
     if (rc != JOBQ_EINVAL || exchange->want == 0)
         return false;
     jobq__error_save(&error);
-    return (error.native & 0xff) == SQLITE_CONSTRAINT;
+    return (error.native & PRIMARY_CODE_MASK) == SQLITE_CONSTRAINT;
 }
 
 int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
@@ -80,6 +87,7 @@ int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
     exchange->settled = false;
     if (rc < 0)
         return rc;
+
     exchange->now_ms = jobq__sqlite_clock_ms(store);
     rc = try_exchange(store, exchange);
     if (is_duplicate_entry(exchange, rc)) {

@@ -21,6 +21,7 @@ static const char network_advice[] =
     "move the file to a local disk, or use a database server: network file systems lack reliable "
     "locks and shared memory";
 static const char memory_advice[] = "move the file to a disk if jobs must survive a reboot";
+/* The numbers are the file system types that statfs(2) reports. */
 static const sqlite_file_system file_systems[] = {
     {"NFS", network_advice, 0x6969, JOBQ_DIAGNOSE_PROBLEM},
     {"SMB", network_advice, 0x517b, JOBQ_DIAGNOSE_PROBLEM},
@@ -87,6 +88,7 @@ static int check_file_system(const sqlite_store *store)
     return 0;
 }
 
+/* In a sticky directory such as /tmp, nobody can replace another user's files. */
 mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out)
 {
     struct stat directory;
@@ -114,10 +116,12 @@ static int create_file(const sqlite_store *store)
                                                          store, strerror(errno));
     /* Whoever can write to the directory could replace the file anyway. With a default ACL, the
      * group's bits are the mask, which enables the inherited entries. */
-    if ((shared = jobq__sqlite_shared_mode(store, &group)) != 0) {
+    shared = jobq__sqlite_shared_mode(store, &group);
+    if (shared != 0) {
         (void)!fchown(fd, (uid_t)-1, group);
         fchmod(fd, 0600 | shared);
     }
+
     /* In a container, root often runs the migrations for the user that owns the directory. */
     if (geteuid() == 0 && stat(store->directory, &directory) == 0)
         (void)!fchown(fd, directory.st_uid, (gid_t)-1);
@@ -141,6 +145,7 @@ static int check_reader(const sqlite_store *store)
                                    "the file is read-only for this user");
 }
 
+/* Whether the -wal and -shm files are left over from a deleted, emptied or replaced database. */
 static bool has_orphaned_wal(const sqlite_store *store)
 {
     struct stat st;

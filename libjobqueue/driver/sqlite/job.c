@@ -35,9 +35,11 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
 {
     int rc;
 
+    /* The cache is valid only within a transaction, because maintenance deletes unused queues. */
     *id_out = sqlite3_get_autocommit(store->db) ? 0 : cached_queue_id(store, name);
     if (*id_out)
         return 0;
+
     rc = jobq__sqlite_select_integer(store, SQL_FIND_QUEUE, ARGS(STRING(name)), id_out);
     if (rc == 0 && *id_out == 0 && create) {
         rc = jobq__sqlite_execute(store, SQL_INSERT_QUEUE, ARGS(STRING(name)));
@@ -48,31 +50,25 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
     return rc;
 }
 
-static int execute_all(sqlite_store *store, const char *const *statements, int64_t seq)
+int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry entry)
 {
-    int rc = 0;
-
-    for (; *statements && rc == 0; statements++)
-        rc = jobq__sqlite_execute(store, *statements, ARGS(INTEGER(seq)));
-    return rc;
-}
-
-int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry)
-{
-    static const char *const statements[] = {[ENTRY_READY] = SQL_SCHEDULE_READY,
-                                             [ENTRY_RESCUED] = SQL_SCHEDULE_RESCUED,
-                                             [ENTRY_DELAYED] = SQL_SCHEDULE_DELAYED};
+    static const char *const statements[] = {[ENTRY_READY] = SQL_ADD_TO_READY,
+                                             [ENTRY_RESCUED] = SQL_ADD_TO_RESCUED,
+                                             [ENTRY_DELAYED] = SQL_ADD_TO_DELAYED};
     const int rc = jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
 
+    /* The statement inserts nothing for a job that must first pass the limits of its group. */
     if (rc == 0 && entry == ENTRY_READY && sqlite3_changes(store->db) == 0)
         return jobq__sqlite_block(store, seq);
     return rc;
 }
 
-int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
+/* The job's row does not say which table has its entry, so this tries each in turn. */
+int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq)
 {
-    static const char *const statements[] = {SQL_UNSCHEDULE_READY, SQL_UNSCHEDULE_DELAYED,
-                                             SQL_UNSCHEDULE_BLOCKED, SQL_UNSCHEDULE_RESCUED, NULL};
+    static const char *const statements[] = {SQL_REMOVE_FROM_READY, SQL_REMOVE_FROM_DELAYED,
+                                             SQL_REMOVE_FROM_BLOCKED, SQL_REMOVE_FROM_RESCUED,
+                                             NULL};
 
     for (const char *const *sql = statements; *sql; sql++) {
         const int rc = jobq__sqlite_execute(store, *sql, ARGS(INTEGER(seq)));
@@ -85,12 +81,12 @@ int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
 
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms)
 {
-    int rc = jobq__sqlite_execute(store, SQL_UNSCHEDULE_DELAYED, ARGS(INTEGER(seq)));
+    int rc = jobq__sqlite_execute(store, SQL_REMOVE_FROM_DELAYED, ARGS(INTEGER(seq)));
 
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_MAKE_DUE, ARGS(INTEGER(seq), INTEGER(now_ms)));
-    return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_READY);
+    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
 }
 
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
@@ -108,35 +104,36 @@ int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
 }
 
-/* Returns 1 if the job was deleted. */
-static int delete_if_simple(sqlite_store *store, int64_t seq, bool is_reported)
-{
-    const int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
-                                        ARGS(INTEGER(seq), INTEGER(is_reported)));
-
-    return rc < 0 ? rc : sqlite3_changes(store->db);
-}
-
-/* Most jobs have no unique key, no details (error, history or result) and nothing to report in the
- * journal, and need one statement. Any other job needs extra statements. Running those in a DELETE
- * trigger would reduce the throughput of all jobs by a fifth. */
+/* Most jobs are simple: they have no unique key and no rows in other tables. One statement deletes
+ * such a job, unless its end must first be reported in the journal (journal.c). Running the extra
+ * statements for other jobs in a DELETE trigger would reduce the throughput of all jobs by a
+ * fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
-    static const char *const statements[] = {SQL_RELEASE_KEY, SQL_DELETE_ERROR, SQL_DELETE_HISTORY,
-                                             SQL_DELETE_RESULT, NULL};
     const sqlite_change change = {.event = event, .data = data, .is_deletion = true};
-    int rc = delete_if_simple(store, seq, /* is_reported */ false);
+    int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
+                                  ARGS(INTEGER(seq), INTEGER(/* is_reported */ false)));
 
-    rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);
-    rc = rc ? rc : delete_if_simple(store, seq, /* is_reported */ true);
-    rc = rc ? rc : execute_all(store, statements, seq);
-    rc = rc ? rc : jobq__sqlite_execute_without_attachments(store, SQL_DELETE_JOB, seq);
-    return rc < 0 ? rc : 0;
+    if (rc < 0 || sqlite3_changes(store->db) > 0)
+        return rc;
+
+    rc = jobq__sqlite_journal_change(store, seq, change);
+    if (rc == 0)
+        rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
+                                  ARGS(INTEGER(seq), INTEGER(/* is_reported */ true)));
+    if (rc < 0 || sqlite3_changes(store->db) > 0)
+        return rc;
+
+    rc = jobq__sqlite_release_key(store, seq);
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_ERROR, ARGS(INTEGER(seq)));
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_HISTORY, ARGS(INTEGER(seq)));
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(seq)));
+    return rc ? rc : jobq__sqlite_execute_without_attachments(store, SQL_DELETE_JOB, seq);
 }
 
 int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq)
 {
-    const int rc = jobq__sqlite_unschedule(store, seq);
+    const int rc = jobq__sqlite_remove_index_entry(store, seq);
 
     return rc ? rc : jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
 }

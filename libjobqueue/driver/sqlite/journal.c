@@ -1,16 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
- * until the coordinator admits it. The journal tells the coordinator what has happened to jobs. An
- * arrival is an entry that counts jobs that became blocked, and a shortfall reports that an
- * admission found too few. `seq` is a job's primary key.
+ * Holds back jobs for concurrency and rate limits, and keeps each queue's journal, a log of job
+ * events. The driver does not know the limits. The library's coordinator reads the journal and
+ * decides which jobs may run (doc/internals/coordination.md):
+ *
+ * 1. A job that has a group, such as a customer's name, is blocked instead of ready. The journal
+ *    counts it as an "arrival" of that group.
+ * 2. The coordinator "admits" some jobs of the group: they become ready and get admission flags. If
+ *    the group has fewer jobs than it asked for, a "shortfall" entry reports the difference.
+ * 3. When an admitted job ends, it loses its flags. A "change" entry reports that, so that the
+ *    coordinator can admit the next job. Such entries also report the end of a batch's jobs.
+ *
+ * `seq` is a job's primary key.
  */
 #include "driver/sqlite/sql/queries/journal.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
-int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change)
+int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change change)
 {
     const sqlite_args args =
         ARGS(INTEGER(seq), INTEGER(change.kept_flags), INTEGER(change.added_flags),
@@ -20,6 +28,11 @@ int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change chan
     if (rc < 0 || change.is_deletion || sqlite3_changes(store->db) == 0)
         return rc;
     return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
+}
+
+int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq)
+{
+    return jobq__sqlite_journal_change(store, seq, (sqlite_change){.kept_flags = 0});
 }
 
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq)
@@ -34,7 +47,7 @@ int jobq__sqlite_block(sqlite_store *store, int64_t seq)
     int rc = jobq__sqlite_keep_group_order(store, seq, seq);
 
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_BLOCK_JOB, ARGS(INTEGER(seq)));
-    return rc ? rc : jobq__sqlite_change_job(store, seq, (sqlite_change){0});
+    return rc ? rc : jobq__sqlite_revoke_admission(store, seq);
 }
 
 /* Removes the first entry of the group from jobqueue_blocked, and adds 1 to *admitted if its job
@@ -50,6 +63,7 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
 
     if (rc <= 0)
         return rc;
+
     args = ARGS(INTEGER(queue), STRING(admission->group), INTEGER(entry[RANK]),
                 INTEGER(entry[AVAILABLE_AT]), INTEGER(entry[SEQ]), INTEGER(admission->flags),
                 INTEGER(now_ms));
@@ -57,7 +71,7 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_ADMIT_JOB, args);
     if (rc == 0 && sqlite3_changes(store->db) > 0) {
         *admitted += 1;
-        rc = jobq__sqlite_schedule(store, entry[SEQ], ENTRY_READY);
+        rc = jobq__sqlite_add_index_entry(store, entry[SEQ], ENTRY_READY);
     }
     return rc < 0 ? rc : 1;
 }
@@ -66,12 +80,14 @@ int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission 
                        int64_t now_ms)
 {
     int64_t admitted = 0;
-    int rc = 1;
+    int found = 1;
 
-    while (rc > 0 && admitted < admission->count)
-        rc = admit_first(store, queue, admission, now_ms, &admitted);
-    if (rc != 0)
-        return rc < 0 ? rc : 0;
+    while (found > 0 && admitted < admission->count)
+        found = admit_first(store, queue, admission, now_ms, &admitted);
+    if (found < 0)
+        return found;
+    if (admitted >= admission->count)
+        return 0;
     return jobq__sqlite_execute(
         store, SQL_INSERT_SHORTFALL,
         ARGS(INTEGER(queue), STRING(admission->group), INTEGER(admission->flags),
@@ -80,6 +96,7 @@ int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission 
 
 /* ---- reading and updating the journal -------------------------------------------------------- */
 
+/* Copies the rows into an array in params->out, until they reach params->max_bytes. */
 static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
                         jobq_journal_entry **entries_out, size_t *count_out)
 {
@@ -87,9 +104,12 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
     size_t bytes = 0;
     int rc = 0;
 
-    while (rc >= 0 && (bytes == 0 || bytes < params->max_bytes) &&
-           (rc = jobq__sqlite_next(&rows)) > 0) {
+    while (rc >= 0 && (bytes == 0 || bytes < params->max_bytes)) {
         jobq_journal_entry entry;
+
+        rc = jobq__sqlite_next(&rows);
+        if (rc <= 0)
+            break;
 
         rc = jobq__sql_read_entry(&rows.base, params->out, &entry);
         jobq__buf_add(&entries, &entry, sizeof(entry));
@@ -125,8 +145,9 @@ static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal
     const sqlite_args args = ARGS(INTEGER(queue), STRING(arrival->group), INTEGER(arrival->count));
     const int rc = jobq__sqlite_execute(store, SQL_DELETE_ARRIVAL, args);
 
-    return rc || sqlite3_changes(store->db) ? rc
-                                            : jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
+    if (rc < 0 || sqlite3_changes(store->db) > 0)
+        return rc;
+    return jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
 }
 
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit)

@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * kv_read and kv_commit, each in one transaction, and the status of a queue
- * (doc/internals/coordination.md). The claim is a lock with an expiry, whose token a commit must
- * present. A round is one run of the coordinator: a read that takes the claim, and a commit.
+ * The storage of the coordinator, the part of the library that applies limits, fires schedules and
+ * advances batches (doc/internals/coordination.md). For each queue it has key-value pairs and a
+ * journal, which is a log of job events. Any worker can run the coordinator, in two transactions:
+ *
+ * 1. kv_read takes the queue's claim, a lock that has a token and expires. It returns the requested
+ *    keys and the journal.
+ * 2. kv_commit checks that the claim still has that token. It then pushes jobs, writes keys,
+ *    deletes the processed journal entries, makes blocked jobs ready ("admits" them) and releases
+ *    the claim.
+ *
+ * Both also work without a claim, for plain reads and writes. A queue's status tells workers when
+ * the coordinator must run next.
  */
 #include "driver/sqlite/sql/queries/kv.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -10,8 +19,9 @@
 /* ---- the status ------------------------------------------------------------------------------ */
 
 typedef struct {
-    int64_t id; /* 0: the queue has no row */
-    int64_t claim, wake_at_ms;
+    int64_t id;         /* 0: the queue has no row */
+    int64_t claim;      /* the token; 0 = none */
+    int64_t wake_at_ms; /* when the coordinator asked to run again; 0 = never */
     jobq_queue_status status;
 } queue_state;
 
@@ -31,11 +41,14 @@ static int read_state(sqlite_store *store, jobq_slice name, bool create, int64_t
                                         .flags = (uint8_t)row[FLAGS],
                                         .due_at_ms = row[WAKE_AT],
                                         .claimed_until_ms = row[CLAIMED_UNTIL]};
+    /* Unprocessed journal entries make the coordinator due at once. */
     if (row[HAS_JOURNAL] && (row[WAKE_AT] == 0 || row[WAKE_AT] > now_ms))
         queue->status.due_at_ms = now_ms;
     return rc < 0 ? rc : 0;
 }
 
+/* The queues are in priority order. If the worker got all the jobs that it wanted, the queues after
+ * that of its last job are not reported. */
 int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
 {
     const bool has_enough = reserved > 0 && reserved == exchange->want;
@@ -67,9 +80,12 @@ static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *pa
     int rc = 1;
 
     range->count = 0;
-    while (range->count < range->limit && (bytes == 0 || bytes < params->max_bytes) &&
-           (rc = jobq__sqlite_next(&rows)) > 0) {
+    while (range->count < range->limit && (bytes == 0 || bytes < params->max_bytes)) {
         jobq_kv item = {0};
+
+        rc = jobq__sqlite_next(&rows);
+        if (rc <= 0)
+            break;
 
         if (!jobq__sqlite_copy(rows.stmt, KEY, params->out, &item.key) ||
             !jobq__sqlite_copy(rows.stmt, VALUE, params->out, &item.value)) {
@@ -80,7 +96,7 @@ static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *pa
         bytes += item.key.n + item.value.n;
         range->count++;
     }
-    range->more = rc > 0;
+    range->more = rc > 0; /* a limit ended the loop before the rows did */
     range->items = jobq__sql_move_to_batch(&items, params->out, &rc);
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
@@ -125,6 +141,7 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
 
     if (rc < 0)
         return rc;
+
     params->entry_count = params->arrival_count = 0;
     if (!params->claim) {
         rc = jobq__sqlite_begin_read(store);
@@ -140,8 +157,9 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
-/* The trigger that passes a unique key on cannot read the clock, so it leaves the successor delayed
- * even if that is due. The later jobs of its group must not be admitted first. */
+/* A successor is a job that waits for another job's unique key. The trigger that passes the key on
+ * leaves it delayed even if it is due. This ends that delay, so that later jobs of its group are
+ * not admitted before it. */
 static int promote_successors(sqlite_store *store, int64_t now_ms)
 {
     jobq_maintenance params = {.now_ms = now_ms, .limit = JOBQ_KV_MAX_ITEMS};
@@ -160,8 +178,11 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
     int rc = jobq__sqlite_push_all(store, commit->pushes, commit->push_count, commit->now_ms);
 
     for (size_t i = 0; i < commit->push_count && rc == 0; i++)
-        if (commit->must_fit && commit->pushes[i].result == JOBQ_EFULL)
-            return commit->result = JOBQ_EFULL;
+        if (commit->must_fit && commit->pushes[i].result == JOBQ_EFULL) {
+            commit->result = JOBQ_EFULL;
+            return JOBQ_EFULL;
+        }
+
     for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
         const jobq_kv *write = &commit->writes[i];
 
@@ -208,9 +229,14 @@ static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
         return 0;
     }
-    rc = commit->admission_count > 0 ? promote_successors(store, commit->now_ms) : 0;
-    rc = rc ? rc : apply_changes(store, queue.id, commit);
-    return rc || !commit->claim ? rc : release_claim(store, queue.id, commit);
+
+    if (commit->admission_count > 0)
+        rc = promote_successors(store, commit->now_ms);
+    if (rc == 0)
+        rc = apply_changes(store, queue.id, commit);
+    if (rc == 0 && commit->claim)
+        rc = release_claim(store, queue.id, commit);
+    return rc;
 }
 
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
@@ -218,6 +244,8 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
     const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
                                 commit->message_count + commit->push_count + commit->move_count +
                                 commit->admission_count;
+    /* A nearly full disk rejects new work, but must let the stored work advance. */
+    const bool adds_work = (!commit->claim || commit->must_fit) && !commit->helps_to_drain;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
@@ -225,7 +253,7 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
     commit->result = 0;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
     rc = rc ? rc : check_and_commit(store, commit);
-    if (rc == 0 && (!commit->claim || commit->must_fit) && !commit->helps_to_drain)
+    if (rc == 0 && adds_work)
         rc = jobq__sqlite_check_room(store);
     rc = jobq__sqlite_finish(store, rc);
     /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Peeks at waiting jobs and moves them between lanes (doc/internals/coordination.md).
+ * Supports pauses and limits that apply only to some jobs of a queue, such as those with one tag.
+ *
+ * Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group to which the
+ * same pauses and limits apply, so that they do not hold up the group's other jobs. The code that
+ * applies limits (doc/internals/coordination.md) sorts jobs into lanes with two operations:
+ *
+ * - A peek reads the first jobs of some lanes without taking a lock. It can instead read admitted
+ *   jobs, which have passed their limits and are ready.
+ * - A move puts such a job into a lane, unless the job has changed since the peek.
  */
 #include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
@@ -38,25 +46,27 @@ int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move)
     const jobq_peeked_job *job = move->job;
     const jobq_param seq = INTEGER(job->sequence);
     const bool was_ready = job->admission & JOBQ_ADMISSION_ADMITTED;
-    int64_t is_as_peeked = false;
+    int64_t is_unchanged = false;
     int rc = jobq__sqlite_select_integer(store, SQL_IS_AS_PEEKED,
                                          ARGS(seq, STRING(job->id), STRING(job->lane),
                                               INTEGER(job->available_at_ms), INTEGER(queue)),
-                                         &is_as_peeked);
+                                         &is_unchanged);
 
-    if (rc < 0 || !is_as_peeked)
+    if (rc < 0 || !is_unchanged)
         return rc;
-    rc = jobq__sqlite_execute(store, was_ready ? SQL_UNSCHEDULE_READY : SQL_UNSCHEDULE_BLOCKED,
+
+    /* If this deletes nothing, the job has changed its state, for example by being reserved. */
+    rc = jobq__sqlite_execute(store, was_ready ? SQL_REMOVE_FROM_READY : SQL_REMOVE_FROM_BLOCKED,
                               ARGS(seq));
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
     if (was_ready)
-        rc = jobq__sqlite_change_job(store, job->sequence, (sqlite_change){0});
+        rc = jobq__sqlite_revoke_admission(store, job->sequence);
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_MOVE_JOB,
                                   ARGS(seq, STRING(move->lane), INTEGER(move->available_at_ms),
                                        INTEGER(move->admission)));
     if (rc < 0)
         return rc;
-    return jobq__sqlite_execute(store, SQL_SCHEDULE_BLOCKED, ARGS(seq, INTEGER(move->goes_first)));
+    return jobq__sqlite_execute(store, SQL_ADD_TO_BLOCKED, ARGS(seq, INTEGER(move->goes_first)));
 }

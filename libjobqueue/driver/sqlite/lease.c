@@ -15,7 +15,7 @@ int jobq__sqlite_find_worker(sqlite_store *store, jobq_slice id, sqlite_worker *
     const int rc = jobq__sqlite_select(store, SQL_FIND_WORKER,
                                        ARGS(BOOT_AND_UPTIME(store), STRING(id)), row, COLUMNS);
 
-    *out = (sqlite_worker){row[KEY], row[IS_ALIVE], row[RESCUED]};
+    *out = (sqlite_worker){.key = row[KEY], .alive = row[IS_ALIVE], .rescued = row[RESCUED]};
     return rc < 0 ? rc : 0;
 }
 
@@ -43,6 +43,8 @@ int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease
         ARGS(BOOT_AND_UPTIME(store), INTEGER(worker->key), INTEGER(lease_ms)));
 }
 
+/* A worker whose jobs were rescued may no longer own the listed jobs. Leaving running_stored false
+ * tells it not to start them. */
 int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                jobq_exchange *exchange)
 {

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds a job by its id, and lists jobs by state.
+ *
+ * Listings use keyset pagination: the cursor holds the sort key of the previous page's last job.
+ * All listing queries (sql/queries/list.sql) take the same parameters and use those that they need.
+ * The functions jobq__sql_*, which the SQL drivers share, convert the rows to job records.
  */
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -48,6 +52,7 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
         rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
     if (rc < 0 || (params->queue.p && queue == 0))
         return rc;
+
     rows = jobq__sqlite_query(
         store, list_query(params),
         ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),

@@ -3,6 +3,9 @@
  * Maintenance in bounded batches: makes due jobs ready (promotion), makes the jobs of workers whose
  * lease has expired ready again (rescue), and deletes jobs whose retention has ended. It takes the
  * write lock only if there is work to do.
+ *
+ * Every worker calls it when it is due. One call handles at most params->limit jobs. `seq` is a
+ * job's primary key, and a nonce is the random number that identifies one reservation of a job.
  */
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -16,15 +19,27 @@ enum {
     CLEANUP_ROWS = 500
 };
 
+/* A due job that has a group must still pass the limits of that group before it is ready. */
+static int block_due_jobs_with_group(sqlite_store *store, sqlite_args args)
+{
+    sqlite_rows rows = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
+    int rc = 0;
+
+    while (rc == 0) {
+        const int found = jobq__sqlite_next(&rows);
+
+        if (found <= 0)
+            return jobq__sqlite_end_query(&rows, found);
+        rc = jobq__sqlite_block(store, sqlite3_column_int64(rows.stmt, 0));
+    }
+    return jobq__sqlite_end_query(&rows, rc);
+}
+
 int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
 {
     const sqlite_args args = ARGS(INTEGER(params->now_ms), INTEGER((int64_t)params->limit));
-    sqlite_rows grouped = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
-    int rc = 0;
+    int rc = block_due_jobs_with_group(store, args);
 
-    while (rc == 0 && (rc = jobq__sqlite_next(&grouped)) > 0)
-        rc = jobq__sqlite_block(store, sqlite3_column_int64(grouped.stmt, 0));
-    rc = jobq__sqlite_end_query(&grouped, rc);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_PROMOTE_DUE, args);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_PROMOTED, args);
     if (rc == 0)
@@ -38,10 +53,11 @@ static int purge_expired_jobs(sqlite_store *store, jobq_maintenance *params)
     int rc = 0;
 
     for (; rc == 0 && params->handled < params->limit; params->handled++) {
-        rc = jobq__sqlite_select(store, SQL_FIRST_EXPIRED_JOB, ARGS(INTEGER(params->now_ms)), &seq,
-                                 1);
-        if (rc <= 0)
-            return rc;
+        const int found = jobq__sqlite_select(store, SQL_FIRST_EXPIRED_JOB,
+                                              ARGS(INTEGER(params->now_ms)), &seq, 1);
+
+        if (found <= 0)
+            return found;
         rc = jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
     }
     return rc;
@@ -69,6 +85,7 @@ static int next_expired_worker(sqlite_store *store, const jobq_maintenance *para
 
     if (rc <= 0)
         return jobq__sqlite_end_query(&rows, rc);
+
     size = (size_t)sqlite3_column_bytes(rows.stmt, RUNNING);
     worker->key = sqlite3_column_int64(rows.stmt, KEY);
     jobq__free(worker->running);
@@ -114,7 +131,7 @@ static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq
     if (rc == 0 && crashed)
         rc = jobq__sqlite_add_history(store, seq, crash_entry);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_EXPIRED_RESERVATION, ARGS(INTEGER(seq)));
-    return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_RESCUED);
+    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_RESCUED);
 }
 
 /* Rescues a worker's jobs. The record of a worker without jobs is deleted. Any other record is
@@ -130,10 +147,16 @@ static int rescue_worker_jobs(sqlite_store *store, jobq_maintenance *params,
     int64_t job[COLUMNS];
     int rc = 0;
 
-    while (rc == 0 && params->handled < params->limit &&
-           (rc = jobq__sqlite_select(store, SQL_FIRST_RESERVATION, key, job, COLUMNS)) > 0)
+    while (rc == 0 && params->handled < params->limit) {
+        const int found = jobq__sqlite_select(store, SQL_FIRST_RESERVATION, key, job, COLUMNS);
+
+        if (found < 0)
+            return found;
+        if (!found)
+            break;
         rc = rescue_job(store, params, job[SEQ], was_running(worker, job[SEQ], job[NONCE]),
                         crash_entry);
+    }
     if (rc < 0)
         return rc;
     return jobq__sqlite_execute(
@@ -146,9 +169,13 @@ static int rescue_expired_workers(sqlite_store *store, jobq_maintenance *params)
     expired_worker worker = {0};
     int rc = 0;
 
-    while (rc == 0 && params->handled < params->limit &&
-           (rc = next_expired_worker(store, params, &worker)) > 0)
+    while (rc == 0 && params->handled < params->limit) {
+        rc = next_expired_worker(store, params, &worker);
+        if (rc <= 0)
+            break;
         rc = rescue_worker_jobs(store, params, &worker);
+    }
+
     jobq__free(worker.running);
     jobq__buf_free(&worker.crash_entry);
     if (rc < 0)
@@ -170,13 +197,13 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
 {
     const int64_t now_us = jobq__clock_mono_us();
     int64_t seq;
-    int rc;
+    int found;
 
     if (store->cleanup_checked_us && now_us - store->cleanup_checked_us < CLEANUP_INTERVAL_US)
         return 0;
     store->cleanup_checked_us = now_us;
-    rc = jobq__sqlite_select(store, SQL_IS_CLEANUP_DUE, ARGS(INTEGER(now_ms)), NULL, 0);
-    return rc ? rc : find_ownerless_job(store, &seq);
+    found = jobq__sqlite_select(store, SQL_IS_CLEANUP_DUE, ARGS(INTEGER(now_ms)), NULL, 0);
+    return found ? found : find_ownerless_job(store, &seq);
 }
 
 static int clean_up(sqlite_store *store, jobq_maintenance *params)
@@ -193,9 +220,13 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
     if (params->more)
         store->cleanup_checked_us = 0;
     rc = jobq__sqlite_execute(store, SQL_DELETE_UNUSED_QUEUES, NO_ARGS);
-    while (rc == 0 && params->allow_rescue && params->handled < params->limit &&
-           (rc = find_ownerless_job(store, &seq)) > 0)
-        rc = rescue_job(store, params, seq, /* running */ false, jobq__slice(NULL, 0));
+    while (rc == 0 && params->allow_rescue && params->handled < params->limit) {
+        const int found = find_ownerless_job(store, &seq);
+
+        if (found <= 0)
+            return found;
+        rc = rescue_job(store, params, seq, /* running */ false, /* crash_entry */ NO_DATA);
+    }
     return rc;
 }
 
@@ -247,17 +278,21 @@ static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool c
 
 int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
 {
+    bool has_due_work;
     int cleanup, rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
+
     params->now_ms = jobq__sqlite_clock_ms(store);
     params->handled = 0;
     params->more = false;
     cleanup = is_cleanup_due(store, params->now_ms);
     rc = cleanup < 0 ? cleanup : set_next_due(store, params);
-    if (rc < 0 || (!cleanup && (params->next_due_ms == 0 || params->next_due_ms > params->now_ms)))
+    has_due_work = rc == 0 && params->next_due_ms != 0 && params->next_due_ms <= params->now_ms;
+    if (rc < 0 || (!cleanup && !has_due_work))
         return jobq__sqlite_leave(store, rc);
+
     /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     rc = rc ? rc : run_maintenance(store, params, cleanup);

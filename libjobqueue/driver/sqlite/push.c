@@ -5,29 +5,33 @@
  *
  * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed or
  * jobqueue_blocked. A failure-hook job runs the application's `failed` callback for a dead job.
+ *
+ * Consecutive jobs of a bulk push get consecutive primary keys (`seq`). Their index entries are
+ * collected as a range and inserted by one statement.
  */
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* ---- conflicts ------------------------------------------------------------------------------- */
 
-enum { ID_UNUSED, ID_IN_USE, ID_FREED };
+typedef enum { ID_UNUSED, ID_IN_USE, ID_FREED } id_status;
 
-/* Returns an ID_ value or an error. Deletes a job with this id whose retention has ended, so that
- * reuse of the id does not depend on maintenance. */
-static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
+/* Finds out whether a job has this id. Deletes that job if its retention has ended, so that reuse
+ * of the id does not depend on maintenance. */
+static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms, id_status *status_out)
 {
     enum { SEQ, IS_EXPIRED, COLUMNS };
     int64_t job[COLUMNS];
-    int rc =
+    const int found =
         jobq__sqlite_select(store, SQL_FIND_ID, ARGS(STRING(id), INTEGER(now_ms)), job, COLUMNS);
 
-    if (rc <= 0)
-        return rc < 0 ? rc : ID_UNUSED;
-    if (!job[IS_EXPIRED])
-        return ID_IN_USE;
-    rc = jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
-    return rc < 0 ? rc : ID_FREED;
+    *status_out = found > 0 ? ID_IN_USE : ID_UNUSED;
+    if (found < 0)
+        return found;
+    if (!found || !job[IS_EXPIRED])
+        return 0;
+    *status_out = ID_FREED;
+    return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
 }
 
 static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
@@ -44,15 +48,18 @@ static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
     return jobq__sqlite_end_query(&rows, 0);
 }
 
-/* Handles a unique violation. Returns ID_FREED if the insert should be retried. */
+/* Handles an insert that has failed because the job's id or unique key is in use. Sets
+ * *can_retry_out if the conflict is gone. */
 static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                            int64_t now_ms)
+                            int64_t now_ms, bool *can_retry_out)
 {
-    const int rc = check_id(store, item->id, now_ms);
+    id_status status;
+    const int rc = check_id(store, item->id, now_ms, &status);
 
-    if (rc != ID_UNUSED) {
+    if (rc < 0 || status != ID_UNUSED) {
         item->result = JOBQ_EEXISTS;
-        return rc == ID_IN_USE ? 0 : rc;
+        *can_retry_out = status == ID_FREED;
+        return rc;
     }
     if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         return jobq__sqlite_replace(store, item, queue, due_ms, now_ms);
@@ -64,7 +71,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
 /* Consecutively inserted jobs whose pending index entries can be written by one statement. */
 typedef struct {
     int64_t queue, due_ms, first_seq, last_seq; /* first_seq = 0: none */
-    int rank;                                   /* see jobq__sql_rank */
+    int rank;                                   /* the priority as a sort key */
     bool delayed, has_group;
 } entry_range;
 
@@ -78,6 +85,7 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
     if (range.first_seq == range.last_seq)
         sql = range.delayed ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_READY_ENTRY;
     pending->first_seq = 0;
+    /* Jobs that have a group are blocked until the limits of that group let them run. */
     if (range.has_group && !range.delayed) {
         const int rc = jobq__sqlite_keep_group_order(store, range.first_seq, range.last_seq);
 
@@ -91,13 +99,18 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
                                      INTEGER(range.last_seq)));
 }
 
+static bool continues_range(const entry_range *range, const entry_range *entry)
+{
+    return range->first_seq && entry->first_seq == range->last_seq + 1 &&
+           entry->queue == range->queue && entry->due_ms == range->due_ms &&
+           entry->rank == range->rank && entry->has_group == range->has_group;
+}
+
 static int append_entry(sqlite_store *store, entry_range *pending, const entry_range *entry)
 {
     int rc;
 
-    if (pending->first_seq && entry->first_seq == pending->last_seq + 1 &&
-        entry->queue == pending->queue && entry->due_ms == pending->due_ms &&
-        entry->rank == pending->rank && entry->has_group == pending->has_group) {
+    if (continues_range(pending, entry)) {
         pending->last_seq = entry->last_seq;
         return 0;
     }
@@ -106,10 +119,10 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
     return rc;
 }
 
-/* Schedules the job just inserted, or deletes it if the queue is full. The capacity check counts
- * index entries, so pending entries are flushed first. */
-static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                             int64_t now_ms, entry_range *pending)
+/* Adds the job that was just inserted to the pending range, or deletes it if the queue is full. The
+ * capacity check counts index entries, so pending entries are flushed first. */
+static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                              int64_t now_ms, entry_range *pending)
 {
     const int64_t seq = sqlite3_last_insert_rowid(store->db);
     const entry_range entry = {.queue = queue,
@@ -121,11 +134,12 @@ static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue
                                .has_group = item->group.p != NULL};
     int rc = queue == store->unlimited_queue ? 0 : flush_entries(store, pending);
 
-    rc = rc < 0 ? rc : jobq__sqlite_claim_capacity(store, queue, item->ignore_capacity);
-    if (rc != 0)
-        return rc < 0 ? rc : append_entry(store, pending, &entry);
-    item->result = JOBQ_EFULL;
-    return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_NONE, NO_DATA);
+    rc = rc < 0 ? rc : jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);
+    if (rc == JOBQ_EFULL) {
+        item->result = JOBQ_EFULL;
+        return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_NONE, NO_DATA);
+    }
+    return rc < 0 ? rc : append_entry(store, pending, &entry);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
@@ -158,27 +172,34 @@ static int64_t due_time(const jobq_push *item, int64_t now_ms)
 }
 
 static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t now_ms,
-                      entry_range *pending)
+                      entry_range *pending, bool *can_retry_out)
 {
     const int64_t due_ms = due_time(item, now_ms);
-    int rc = jobq__sqlite_insert_job(store, item, queue, due_ms, now_ms, SQL_KEY_OWNED);
+    const int inserted = jobq__sqlite_insert_job(store, item, queue, due_ms, now_ms, SQL_KEY_OWNED);
+    int rc;
 
-    if (rc < 0)
-        return rc;
+    if (inserted < 0)
+        return inserted;
     item->result = JOBQ_PUSH_STORED;
-    if (rc)
-        return schedule_inserted(store, item, queue, due_ms, now_ms, pending);
+    if (inserted)
+        return index_inserted_job(store, item, queue, due_ms, now_ms, pending);
+
+    /* The conflict may be with an earlier job of this call, whose entry is still pending. */
     rc = flush_entries(store, pending);
-    return rc < 0 ? rc : resolve_conflict(store, item, queue, due_ms, now_ms);
+    return rc < 0 ? rc : resolve_conflict(store, item, queue, due_ms, now_ms, can_retry_out);
 }
 
 static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_range *pending)
 {
+    bool can_retry = false;
     int64_t queue;
     int rc = jobq__sqlite_queue_id(store, item->queue, /* create */ true, &queue);
 
-    rc = rc < 0 ? rc : try_insert(store, item, queue, now_ms, pending);
-    return rc == ID_FREED ? try_insert(store, item, queue, now_ms, pending) : rc;
+    if (rc == 0)
+        rc = try_insert(store, item, queue, now_ms, pending, &can_retry);
+    if (rc == 0 && can_retry)
+        rc = try_insert(store, item, queue, now_ms, pending, &can_retry);
+    return rc;
 }
 
 int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms)

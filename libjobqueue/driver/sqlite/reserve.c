@@ -3,6 +3,9 @@
  * Reserves jobs for a worker by merging the first entries of two sorted tables: jobqueue_ready, and
  * jobqueue_rescued for jobs recovered from workers whose lease expired. It always takes a prefix of
  * each table, so one INSERT and one DELETE move that table's entries to jobqueue_reserved.
+ *
+ * This runs in the worker's main transaction, the exchange (exchange.c). Rescued jobs have their
+ * own table because a worker limits how many of them it takes at once.
  */
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -30,6 +33,7 @@ enum {
     COLUMN_BODY
 };
 
+/* A position in one of the two tables. */
 typedef struct {
     bool is_rescued;
     sqlite_rows rows;
@@ -89,9 +93,10 @@ static int64_t read_counter(const jobq__sql_rows *rows, int column)
 {
     const int64_t value = sqlite3_column_int64(((const sqlite_rows *)rows)->stmt, column);
 
-    return value < 0 ? 0 : value > SQL_MAX_COUNTER ? SQL_MAX_COUNTER : value;
+    return jobq__max(0, jobq__min(value, SQL_MAX_COUNTER));
 }
 
+/* Adds the scan's current job to the worker's output, and advances the scan. */
 static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
 {
     sqlite3_stmt *stmt = scan->rows.stmt;
@@ -106,6 +111,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
         !jobq__sqlite_copy(stmt, COLUMN_HEADER, out, &job->header) ||
         !jobq__sqlite_copy(stmt, COLUMN_BODY, out, &job->body))
         return jobq__error_nomem();
+
     scan->last = (jobq__sql_sort_key){.rank = sqlite3_column_int64(stmt, COLUMN_RANK),
                                       .time = sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
                                       .seq = sqlite3_column_int64(stmt, COLUMN_SEQ)};
@@ -135,6 +141,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     return advance_scan(scan);
 }
 
+/* Moves the entries that were taken from the scan's table to jobqueue_reserved. */
 static int move_entries(reservation *state, const index_scan *scan, int64_t queue)
 {
     sqlite_store *store = state->store;
@@ -143,10 +150,12 @@ static int move_entries(reservation *state, const index_scan *scan, int64_t queu
 
     if (scan->taken == 0)
         return 0;
+
     rc = jobq__sqlite_ensure_worker(store, state->exchange->worker, state->exchange->lease_ms,
                                     state->worker);
     if (rc < 0)
         return rc;
+
     args = ARGS(INTEGER(queue), INTEGER(scan->last.rank), INTEGER(scan->last.time),
                 INTEGER(scan->last.seq), INTEGER(state->worker->key), INTEGER(state->nonce));
     rc = jobq__sqlite_execute(store, scan->is_rescued ? SQL_RESERVE_RESCUED : SQL_RESERVE_READY,
@@ -186,7 +195,9 @@ static int reserve_from_queue(reservation *state, jobq_slice name)
 
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker)
 {
-    reservation state = {store, exchange, worker,
+    reservation state = {.store = store,
+                         .exchange = exchange,
+                         .worker = worker,
                          .nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */)};
     int rc = 0;
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h).
+ * Inserts jobs that were read from another store, with their state, counters and history unchanged
+ * (jobq_restore in driver/interface.h). It also inserts that store's journal entries: the job
+ * events that limits and batches have not processed yet (journal.c). `seq` is a job's new primary
+ * key.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sql/queries/job.sql.inc"
@@ -8,29 +11,40 @@
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-static int add_index_entry(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
+/* A trigger counts each newly blocked job in the journal, as an "arrival". The restored data
+ * accounts for this job already, so its arrival is deleted again. */
+static int add_blocked_entry(sqlite_store *store, int64_t queue, int64_t seq,
+                             const jobq_record *job)
 {
-    /* A trigger records the arrival of a blocked job, which must be deleted again. */
     const jobq_journal_entry arrival = {.group = job->group, .count = 1};
     const jobq_kv_commit deletion = {.arrivals = &arrival, .arrival_count = 1};
-    int rc;
+    const int rc = jobq__sqlite_execute(store, SQL_ADD_TO_BLOCKED,
+                                        ARGS(INTEGER(seq), INTEGER(job->goes_first)));
 
-    if (job->state == JOBQ_READY)
-        return jobq__sqlite_schedule(store, seq, job->was_rescued ? ENTRY_RESCUED : ENTRY_READY);
-    if (job->state == JOBQ_DELAYED && job->unique_role != JOBQ_UNIQUE_SUCCESSOR)
-        return jobq__sqlite_schedule(store, seq, ENTRY_DELAYED);
-    if (job->state != JOBQ_BLOCKED)
-        return 0;
-    rc = jobq__sqlite_execute(store, SQL_SCHEDULE_BLOCKED,
-                              ARGS(INTEGER(seq), INTEGER(job->goes_first)));
     return rc ? rc : jobq__sqlite_update_journal(store, queue, &deletion);
+}
+
+/* Adds the job to the table of its state. Done and dead jobs have no such table, and neither has a
+ * successor, which waits for another job's unique key. */
+static int add_index_entry(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
+{
+    if (job->state == JOBQ_READY)
+        return jobq__sqlite_add_index_entry(store, seq,
+                                            job->was_rescued ? ENTRY_RESCUED : ENTRY_READY);
+    if (job->state == JOBQ_DELAYED && job->unique_role != JOBQ_UNIQUE_SUCCESSOR)
+        return jobq__sqlite_add_index_entry(store, seq, ENTRY_DELAYED);
+    if (job->state == JOBQ_BLOCKED)
+        return add_blocked_entry(store, queue, seq, job);
+    return 0;
 }
 
 static int restore_job(sqlite_store *store, int64_t queue, const jobq_record *job)
 {
+    /* The parameters that all SQL drivers share are followed by two of this driver. */
     enum { QUEUE = JOBQ__SQL_JOB_VALUES, HAS_DETAIL, COUNT };
     const bool has_detail = job->error.p || job->stored_result.p || job->history_count;
-    jobq_param values[COUNT] = {[QUEUE] = INTEGER(queue), [HAS_DETAIL] = INTEGER(has_detail)}, seq;
+    jobq_param values[COUNT] = {[QUEUE] = INTEGER(queue), [HAS_DETAIL] = INTEGER(has_detail)};
+    jobq_param seq;
     int rc;
 
     jobq__sql_job_values(job, values);

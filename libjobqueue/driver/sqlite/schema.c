@@ -22,6 +22,7 @@ static const char first_version[] =
 static const char *const migrations[] = {first_version};
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
+/* Returns the query's value, which must not be negative, or an error code. */
 static int query_integer(sqlite_store *store, const char *sql)
 {
     char value[24] = "0";
@@ -33,14 +34,16 @@ static int query_integer(sqlite_store *store, const char *sql)
 
 static int read_schema(sqlite_store *store, jobq__schema *schema)
 {
-    int rc = query_integer(store, SQL_HAS_TABLES);
+    const int has_tables = query_integer(store, SQL_HAS_TABLES);
 
     *schema = (jobq__schema){0};
-    if (rc > 0)
-        schema->version = rc = query_integer(store, SQL_GET_SCHEMA_VERSION);
-    if (rc > 0)
-        schema->compatible_version = rc = query_integer(store, SQL_GET_COMPATIBLE_VERSION);
-    return rc < 0 ? rc : 0;
+    if (has_tables <= 0)
+        return has_tables;
+    schema->version = query_integer(store, SQL_GET_SCHEMA_VERSION);
+    if (schema->version <= 0)
+        return (int)schema->version;
+    schema->compatible_version = query_integer(store, SQL_GET_COMPATIBLE_VERSION);
+    return schema->compatible_version < 0 ? (int)schema->compatible_version : 0;
 }
 
 /* Returns the result of jobq__schema_classify. */
@@ -64,17 +67,21 @@ static int run_migrations(sqlite3 *db, int from_version)
 int jobq__sqlite_migrate(sqlite_store *store)
 {
     jobq__schema schema;
-    int rc = read_state(store, &schema);
+    int rc, state = read_state(store, &schema);
 
-    if (rc != JOBQ__SCHEMA_OUTDATED)
-        return rc < 0 ? rc : 0;
+    if (state != JOBQ__SCHEMA_OUTDATED)
+        return state < 0 ? state : 0;
     rc = jobq__sqlite_begin_schema(store);
     if (rc < 0)
         return rc;
-    rc = read_state(store, &schema); /* another process may have migrated in the meantime */
-    if (rc == JOBQ__SCHEMA_OUTDATED && run_migrations(store->db, (int)schema.version) != SQLITE_OK)
+
+    state = read_state(store, &schema); /* another process may have migrated in the meantime */
+    if (state < 0)
+        rc = state;
+    else if (state == JOBQ__SCHEMA_OUTDATED &&
+             run_migrations(store->db, (int)schema.version) != SQLITE_OK)
         rc = jobq__sqlite_error(store, "creating the schema");
-    return jobq__sqlite_finish(store, rc < 0 ? rc : 0);
+    return jobq__sqlite_finish(store, rc);
 }
 
 int jobq__sqlite_check_schema(sqlite_store *store)
@@ -94,7 +101,8 @@ int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *rep
     return rc ? rc : jobq__schema_diagnose(schema, "sqlite", report);
 }
 
-/* A semicolon can also be part of a trigger. */
+/* Returns the length of the first statement, or 0. It need not end at the first semicolon, because
+ * the body of a trigger contains some. */
 static size_t statement_length(const char *sql)
 {
     for (const char *end = strchr(sql, ';'); end; end = strchr(end + 1, ';')) {
@@ -114,6 +122,8 @@ static size_t statement_length(const char *sql)
 
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
+/* The statements that the library runs on the application's own connection, to push jobs in its
+ * transaction. They include the schema, because that transaction blocks every other writer. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .key_get_latest = SQL_TX_KEY_GET,
@@ -146,6 +156,7 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
 
     if (store->schema_cookie && now_us < store->next_statistics_check_us)
         return;
+
     store->next_statistics_check_us = now_us + STATISTICS_INTERVAL_US;
     cookie = query_integer(store, SQL_GET_SCHEMA_COOKIE);
     if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0) {

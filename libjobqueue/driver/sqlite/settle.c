@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies settlements, the outcomes that a worker reports for its reserved jobs: done, retry,
- * requeue (return to the old position), block (wait for the coordinator) or dead. Each first
- * deletes the reservation that matches its lease token, and changes the job only if that succeeds.
- * A lease token identifies one reservation by the job's primary key (seq) and a random number
- * (nonce).
+ * Records the outcomes that a worker reports for its reserved jobs, which are called settlements:
+ * done, retry, requeue (return to the old position), block (wait for a limit) or dead. exchange.c
+ * calls this within its transaction.
+ *
+ * A settlement first deletes the reservation that matches its lease token, and changes the job only
+ * if that succeeds. A worker that has lost its lease therefore changes nothing. The token consists
+ * of the job's primary key (seq) and a random number (nonce).
+ *
+ * A job that has passed a limit holds an admission, its share of that limit. Returning the
+ * admission writes a journal entry, so that the next job can run (journal.c).
  */
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -38,7 +43,8 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
 
     if (settlement->keep_ms <= 0)
         return jobq__sqlite_delete_job(store, seq, change.event, change.data);
-    rc = jobq__sqlite_change_job(store, seq, change);
+
+    rc = jobq__sqlite_journal_change(store, seq, change);
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_MARK_DONE,
@@ -49,10 +55,10 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
     return rc;
 }
 
-static int revise(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
+/* A framework can give a retry a new payload, priority and group. */
+static int replace_payload(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
-    const int rc =
-        settlement->group.p ? jobq__sqlite_change_job(store, seq, (sqlite_change){0}) : 0;
+    const int rc = settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
 
     if (rc < 0)
         return rc;
@@ -62,14 +68,16 @@ static int revise(sqlite_store *store, const jobq_settlement *settlement, int64_
                                      STRING(settlement->group)));
 }
 
+/* In an ordered group, the job keeps its turn while it waits, so that no later job overtakes it. */
 static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                  int64_t now_ms)
 {
     int64_t is_delayed = false;
-    int rc = settlement->body.p ? revise(store, settlement, seq) : 0;
+    int rc = settlement->body.p ? replace_payload(store, settlement, seq) : 0;
 
     if (rc < 0)
         return rc;
+
     rc = jobq__sqlite_select_integer(
         store, SQL_RETRY_JOB,
         ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
@@ -78,9 +86,11 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
              INTEGER(settlement->awaits)),
         &is_delayed);
     if (rc == 0)
-        rc = jobq__sqlite_change_job(store, seq,
-                                     (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
-    return rc ? rc : jobq__sqlite_schedule(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
+        rc = jobq__sqlite_journal_change(store, seq,
+                                         (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
+    if (rc != 0)
+        return rc;
+    return jobq__sqlite_add_index_entry(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
 }
 
 static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
@@ -90,13 +100,15 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
         store, SQL_REQUEUE_JOB, ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement))),
         &rescued);
 
-    return rc ? rc : jobq__sqlite_schedule(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
+    if (rc != 0)
+        return rc;
+    return jobq__sqlite_add_index_entry(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
 }
 
 static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t has_group = false;
-    int rc = settlement->group.p ? jobq__sqlite_change_job(store, seq, (sqlite_change){0}) : 0;
+    int rc = settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
 
     if (rc == 0)
         rc = jobq__sqlite_select_integer(store, SQL_RETURN_TO_GROUP,
@@ -107,10 +119,11 @@ static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t
     if (rc < 0)
         return rc;
     return has_group ? jobq__sqlite_block(store, seq)
-                     : jobq__sqlite_schedule(store, seq, ENTRY_READY);
+                     : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
 }
 
-static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t seq, int64_t now_ms)
+static int mark_dead(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
+                     int64_t now_ms)
 {
     const int rc =
         jobq__sqlite_execute(store, SQL_MARK_DEAD,
@@ -118,8 +131,9 @@ static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t 
                                   COUNTER_ARGS(settlement->counters), INTEGER(now_ms),
                                   INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
 
-    return rc ? rc
-              : jobq__sqlite_change_job(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
+    if (rc != 0)
+        return rc;
+    return jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
 }
 
 static bool keeps_reservation(uint8_t op)
@@ -127,18 +141,21 @@ static bool keeps_reservation(uint8_t op)
     return op == JOBQ_OP_FREE_KEY || op == JOBQ_OP_PROGRESS || op == JOBQ_OP_STARTED;
 }
 
+/* Applies a report about a job that is still running: it releases its unique key, has started, or
+ * has made progress. */
 static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int64_t seq,
                            sqlite_args reservation)
 {
-    int rc = jobq__sqlite_select(store, SQL_HAS_RESERVATION, reservation, NULL, 0);
+    const int found = jobq__sqlite_select(store, SQL_HAS_RESERVATION, reservation, NULL, 0);
+    int rc;
 
-    settlement->result = rc > 0 ? 0 : JOBQ_ELEASE;
-    if (rc <= 0)
-        return rc;
+    settlement->result = found > 0 ? 0 : JOBQ_ELEASE;
+    if (found <= 0)
+        return found;
     if (settlement->op == JOBQ_OP_FREE_KEY)
         return jobq__sqlite_release_key(store, seq);
     if (settlement->op == JOBQ_OP_STARTED)
-        return jobq__sqlite_change_job(
+        return jobq__sqlite_journal_change(
             store, seq,
             (sqlite_change){.kept_flags = UINT8_MAX, .added_flags = JOBQ_ADMISSION_STARTED});
     rc = store_detail(store, SQL_SET_RESULT, seq, settlement->stored_result);
@@ -155,9 +172,11 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
 
     if (keeps_reservation(settlement->op))
         return update_reserved(store, settlement, seq, reservation);
+
     rc = jobq__sqlite_execute(store, SQL_DELETE_RESERVATION, reservation);
     if (rc < 0)
         return rc;
+
     settlement->result = sqlite3_changes(store->db) == 1 ? 0 : JOBQ_ELEASE;
     if (settlement->result != 0)
         return 0;
@@ -166,6 +185,7 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     rc = rc ? rc : jobq__sqlite_add_failure_hook(store, settlement->failure_hook, now_ms);
     if (rc < 0)
         return rc;
+
     switch (settlement->op) {
     case JOBQ_OP_DONE:
         return complete(store, settlement, seq, now_ms);
@@ -176,6 +196,6 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     case JOBQ_OP_BLOCK:
         return block(store, settlement, seq);
     default:
-        return bury(store, settlement, seq, now_ms);
+        return mark_dead(store, settlement, seq, now_ms);
     }
 }

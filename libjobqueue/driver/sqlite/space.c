@@ -15,8 +15,12 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/platform.h"
 
-/* The largest reserve holds the pages of a full WAL twice. */
-enum { MIN_RESERVE = 512 << 10, MAX_RESERVE = 32 << 20, MAX_MARGIN = 8 << 20 };
+/* Sizes in bytes. */
+enum {
+    MIN_RESERVE = 512 << 10,
+    MAX_RESERVE = 32 << 20, /* twice the size of a full write-ahead log (WAL) */
+    MAX_MARGIN = 8 << 20    /* the most room that a call which adds work must leave */
+};
 
 static int64_t file_size(const char *path)
 {
@@ -40,7 +44,7 @@ static int64_t database_size(sqlite_store *store)
     return select_number(store, SQL_GET_PAGE_COUNT) * select_number(store, SQL_GET_PAGE_SIZE);
 }
 
-void jobq__sqlite_use_reserve_if_needed(sqlite_store *store)
+void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
 {
     store->free_bytes = jobq__sqlite_free_bytes(store);
     if (store->free_bytes >= MAX_RESERVE ||
@@ -50,9 +54,10 @@ void jobq__sqlite_use_reserve_if_needed(sqlite_store *store)
     store->free_bytes = jobq__sqlite_free_bytes(store);
 }
 
-/* The file is replaced rather than extended, because it may belong to another user. Its size is a
+/* The reserve should be twice as large as the database, but take at most a third of the free space.
+ * The file is replaced rather than extended, because it may belong to another user. Its size is a
  * power of two, so that this happens rarely. */
-void jobq__sqlite_grow_reserve(sqlite_store *store)
+void jobq__sqlite_grow_reserve_file(sqlite_store *store)
 {
     const int64_t current = file_size(store->reserve_path);
     const int64_t wanted = current < MAX_RESERVE ? 2 * database_size(store) : 0;
@@ -63,6 +68,7 @@ void jobq__sqlite_grow_reserve(sqlite_store *store)
         size *= 2;
     if (current >= size || jobq__sqlite_free_bytes(store) / 3 < (uint64_t)size)
         return;
+
     unlink(store->reserve_path);
     fd = open(store->reserve_path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
     if (fd < 0)
@@ -72,16 +78,19 @@ void jobq__sqlite_grow_reserve(sqlite_store *store)
     close(fd);
 }
 
-/* Unused pages count as room, because deleting jobs does not shrink the file. */
+/* Requires as much room as the database occupies, but at most MAX_MARGIN. Unused pages count as
+ * room, because deleting jobs does not shrink the file. */
 int jobq__sqlite_check_room(sqlite_store *store)
 {
-    int64_t size, room;
+    int64_t size, pending_growth, unused, room;
 
     if (store->free_bytes >= 2 * (uint64_t)MAX_RESERVE)
         return 0;
+
     size = database_size(store);
-    room = (int64_t)store->free_bytes + file_size(store->path) - size +
-           select_number(store, SQL_GET_UNUSED_PAGES) * select_number(store, SQL_GET_PAGE_SIZE);
+    pending_growth = size - file_size(store->path);
+    unused = select_number(store, SQL_GET_UNUSED_PAGES) * select_number(store, SQL_GET_PAGE_SIZE);
+    room = (int64_t)store->free_bytes - pending_growth + unused;
     if (room >= MAX_MARGIN || room >= size)
         return 0;
     return jobq__sqlite_file_error(JOBQ_EIO, JOBQ__RETRYABLE, SQLITE_FULL, store,

@@ -1,12 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of the SQLite driver. sql/schema.sql describes the tables. The SQL_* macros are the
- * named queries and constants in sql/queries/.
+ * The state and the helper functions that the files of the SQLite driver share. The driver
+ * implements the operations of driver/interface.h. The SQL_* macros are the named queries and
+ * constants in sql/queries/.
  *
- * An exchange is one transaction that settles jobs (records their outcomes) and reserves new ones.
- * To rescue a job is to make it ready again after its worker's lease has expired. `seq` is a job's
- * primary key. The control version counts pauses, restarts and cancel requests.
- * doc/internals/coordination.md explains groups, admissions, the journal and rounds.
+ * Each job has a row in jobqueue_job, whose primary key is called `seq`. A waiting job also has an
+ * index entry: a small row in jobqueue_ready, jobqueue_rescued, jobqueue_delayed or
+ * jobqueue_blocked that gives its state and position (sql/schema.sql). Other terms:
+ *
+ * - An exchange is a worker's main transaction. It settles jobs (records their outcomes) and
+ *   reserves new ones.
+ * - To rescue a job is to make it ready again after its worker's lease has expired.
+ * - The coordinator is the part of the library that applies limits, fires schedules and advances
+ *   batches. Each of its runs, a round, reads the journal, which is a queue's log of job events.
+ * - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
+ * - Attachments are a job's key-value pairs, which hold its step results and signals.
+ * - The control version counts pauses, restarts and cancel requests, so that workers notice them.
+ *
+ * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
@@ -22,6 +33,9 @@
 /* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
  * queries. */
 enum { STATEMENT_SLOTS = 389, CACHED_QUEUES = 32 };
+
+/* The part of SQLite's extended result code that is the primary code, such as SQLITE_BUSY. */
+enum { PRIMARY_CODE_MASK = 0xff };
 
 typedef struct {
     const char *sql; /* NULL: the slot is free */
@@ -124,9 +138,9 @@ bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database
 /* ---- space.c --------------------------------------------------------------------------------- */
 
 /* Sets store->free_bytes, after deleting the reserve file if less than its size is free. */
-void jobq__sqlite_use_reserve_if_needed(sqlite_store *store);
+void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store);
 /* Creates or enlarges the reserve file if the disk has room for it. Errors are ignored. */
-void jobq__sqlite_grow_reserve(sqlite_store *store);
+void jobq__sqlite_grow_reserve_file(sqlite_store *store);
 /* Called before the commit of a transaction that adds work. Fails if it leaves too little room. */
 int jobq__sqlite_check_room(sqlite_store *store);
 
@@ -154,6 +168,7 @@ typedef struct {
 #define INTEGER(value) jobq__sql_integer(value)
 #define STRING(slice) jobq__sql_string(slice)
 #define BLOB(slice) jobq__sql_blob(slice)
+/* The two parameters with which a query decides whether a lease has expired (lease.c). */
 #define BOOT_AND_UPTIME(store) jobq__sqlite_boot_id(store), INTEGER(jobq__clock_boot_ms())
 
 static inline jobq_param jobq__sqlite_boot_id(const sqlite_store *store)
@@ -226,18 +241,18 @@ int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *rep
 
 /* Looks up a queue's id, inserting the queue if `create` is set. *id_out is 0 if not found. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out);
-/* Adds or removes the job's entry in the table of its state. ENTRY_READY blocks a job that has a
+/* The table of a new index entry. ENTRY_READY selects jobqueue_blocked instead for a job that has a
  * group and is not admitted. */
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
-int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry);
-int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq);
+int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry entry);
+int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq);
 /* Makes a job ready or blocked if it is delayed. */
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms);
 int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq); /* with its index entry */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
                              jobq_slice entry); /* may be absent */
 int jobq__sqlite_release_key(sqlite_store *store, int64_t seq);
-/* Deletes a job that is not scheduled. `event` and `data` are as in sqlite_change. */
+/* Deletes a job that has no index entry. `event` and `data` are as in sqlite_change. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event,
                             jobq_slice data);
 #define NO_DATA jobq__slice(NULL, 0)
@@ -246,14 +261,17 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
 
 /* A change that the coordinator must know about. By default, the admission flags become 0. */
 typedef struct {
-    uint8_t kept_flags, added_flags; /* flags are added only to a job that has some */
+    uint8_t kept_flags, added_flags; /* JOBQ_ADMISSION_*; added only to a job that has some */
     jobq_job_event event;            /* ignored unless the job is journaled */
     jobq_slice data;                 /* the result of JOBQ_JOB_EVENT_DONE */
     bool is_deletion; /* the job's row is about to be deleted and need not be updated */
 } sqlite_change;
 /* Updates the admission flags and writes the journal entry, if there is anything to report. Call it
  * before a job is marked as done, and after it is marked as dead. */
-int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change);
+int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change change);
+/* Clears the job's admission flags. If it had any, tells the coordinator that the job no longer
+ * counts against the limits of its group. */
+int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq);
 /* If the clock has stepped back, raises available_at of jobs that are about to be blocked, so that
  * they do not overtake the blocked jobs of their group. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq);
@@ -266,7 +284,7 @@ int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_k
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 
-/* push.c. Inserts the job's row without scheduling it. Returns 1, or 0 on a unique violation. */
+/* push.c. Inserts the job's row without an index entry. Returns 1, or 0 on a unique violation. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state);
 /* push.c. Inserts the job that runs a dead job's `failed` callback, in the current transaction.
@@ -286,9 +304,9 @@ int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
 /* attachments.c. Runs `sql`, which changes the job `seq` unless it has attachments. If it has some,
  * deletes them and runs `sql` again. Other jobs thus need no additional statement. */
 int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sql, int64_t seq);
-/* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full and
- * `force` is not set. */
-int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue, bool force);
+/* capacity.c. Takes one unit of the queue's capacity. If the queue is full and `force` is not set,
+ * returns JOBQ_EFULL without setting the last error. */
+int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force);
 
 /* lease.c */
 typedef struct {

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Runs the driver's queries, and caches their prepared statements.
+ *
+ * sqlite.h documents the functions. A query's result also implements jobq__sql_rows, the interface
+ * through which the code that all SQL drivers share (driver/sql/) reads rows.
  */
 #include <stdio.h>
 
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Returns the prepared statement, or NULL with the last error set. The cache is a hash table with
+ * linear probing. Its key is the address of the SQL, which is a string literal. */
 static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 {
     size_t index = (uintptr_t)sql % STATEMENT_SLOTS;
@@ -90,7 +95,8 @@ static bool rows_copy(const jobq__sql_rows *rows, int column, jobq_batch *out, j
     return jobq__sqlite_copy(((const sqlite_rows *)rows)->stmt, column, out, to);
 }
 
-/* The column is the job's seq, or NULL if there is no history to read. */
+/* Reads a job's history with a second query. The column holds the job's primary key, or NULL if
+ * there is no history to read. */
 static int rows_history(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_record *job)
 {
     const int64_t seq = rows_integer(rows, column);
@@ -99,6 +105,7 @@ static int rows_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
 
     if (seq == 0)
         return 0;
+
     job->history = jobq_batch_alloc(out, JOBQ__HISTORY_MAX * sizeof(*job->history));
     if (!job->history)
         return jobq__error_nomem();

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job counts and queue names.
+ * Counts jobs and lists queue names, for statistics and monitoring. Each operation runs a query of
+ * sql/queries/stats.sql, and converts its rows with a function that the SQL drivers share.
  */
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -23,10 +24,15 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return jobq__sqlite_leave(store, rc);
 }
 
+/* Counts one page of the unfinished jobs, so that a caller can count a long queue in short
+ * calls. */
 int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page)
 {
     static const char *const queries[JOBQ_BACKLOG_PARTS] = {
-        SQL_COUNT_READY_PAGE, SQL_COUNT_DELAYED_PAGE, SQL_COUNT_BLOCKED_PAGE, SQL_COUNT_OTHER_PAGE};
+        [JOBQ_BACKLOG_READY] = SQL_COUNT_READY_PAGE,
+        [JOBQ_BACKLOG_DELAYED] = SQL_COUNT_DELAYED_PAGE,
+        [JOBQ_BACKLOG_BLOCKED] = SQL_COUNT_BLOCKED_PAGE,
+        [JOBQ_BACKLOG_OTHER] = SQL_COUNT_OTHER_PAGE};
     int64_t queue_id;
     int rc = jobq__sqlite_enter(store);
 
@@ -61,6 +67,8 @@ int jobq__sqlite_queues(void *store, jobq_batch *out)
     return list_queues(store, SQL_LIST_QUEUES, out);
 }
 
+/* Lists the queues with signals that were sent in an application's transaction, and that no worker
+ * has delivered yet. */
 int jobq__sqlite_deferred_queues(void *store, jobq_batch *out)
 {
     return list_queues(store, SQL_DEFERRED_QUEUES, out);

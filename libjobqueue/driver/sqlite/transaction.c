@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Transactions. Each one that may write takes the database's single write lock when it begins.
+ * Begins and ends the driver's transactions. Each one that may write takes the database's single
+ * write lock when it begins, and chooses two things:
+ *
+ * - full_sync: whether the commit waits for an fsync.
+ * - defer_checkpoint: whether it leaves the slow copying of the write-ahead log (WAL) into the
+ *   database to a later transaction (connect.c).
+ *
+ * Long waits for the lock are reported to slow_lock.c, because they keep workers from renewing
+ * their leases.
  */
 #include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -44,7 +52,7 @@ static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
-    jobq__sqlite_use_reserve_if_needed(store);
+    jobq__sqlite_free_reserved_space_if_low(store);
     reset_transaction_state(store);
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
 }

@@ -2,6 +2,9 @@
  *
  * Undoes selected writes to a memory store. The store cannot join the application's transaction, so
  * the test helpers label each push, and undo it when they see a rollback.
+ *
+ * While a label is set, triggers record the inverse SQL statement of each change in an undo log
+ * (sql/queries/undo.sql). Undoing a label runs its statements, newest first.
  */
 #include "driver/sqlite/sql/queries/undo.sql.inc"
 #include "driver/sqlite/sqlite.h"

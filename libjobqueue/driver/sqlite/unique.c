@@ -35,6 +35,8 @@ static int find_job_to_replace(sqlite_store *store, const jobq_push *item, int64
     return jobq__sqlite_end_query(&rows, 0);
 }
 
+/* Returns the new due time. With max_wait_ms, repeated replacements (debouncing) cannot postpone a
+ * job for longer than that after its first push. */
 static int64_t limit_postponement(const jobq_push *item, const existing_job *job, int64_t due_ms,
                                   int64_t now_ms)
 {
@@ -48,11 +50,11 @@ static int64_t limit_postponement(const jobq_push *item, const existing_job *job
 static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_job *job,
                            int64_t due_ms, int64_t now_ms)
 {
-    int rc = job->is_successor ? 0 : jobq__sqlite_unschedule(store, job->seq);
+    int rc = job->is_successor ? 0 : jobq__sqlite_remove_index_entry(store, job->seq);
 
     due_ms = limit_postponement(item, job, due_ms, now_ms);
-    /* This comes first, because the slot that it frees belongs to the old group. */
-    rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
+    /* The job's share of a concurrency limit must be returned before its group changes. */
+    rc = rc ? rc : jobq__sqlite_revoke_admission(store, job->seq);
     if (rc == 0)
         rc = jobq__sqlite_execute(
             store, SQL_REPLACE_JOB,
@@ -63,7 +65,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
     if (rc == 0 && job->has_attachments)
         rc = jobq__sqlite_delete_attachments(store, job->seq);
     if (rc == 0 && !job->is_successor)
-        rc = jobq__sqlite_schedule(store, job->seq, due_ms > now_ms ? ENTRY_DELAYED : ENTRY_READY);
+        rc = jobq__sqlite_add_index_entry(store, job->seq,
+                                          due_ms > now_ms ? ENTRY_DELAYED : ENTRY_READY);
     snprintf(item->key_owner, sizeof(item->key_owner), "%s", job->id);
     item->result = JOBQ_PUSH_REPLACED;
     return rc;
@@ -73,15 +76,21 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
                          int64_t now_ms)
 {
     /* This precedes the insert, because a successor's row counts against the capacity. */
-    int rc = jobq__sqlite_claim_capacity(store, queue, /* force */ false);
+    const int rc = jobq__sqlite_take_capacity(store, queue, /* force */ false);
+    int inserted;
 
-    if (rc == 0)
+    if (rc == JOBQ_EFULL) {
         item->result = JOBQ_EFULL;
-    if (rc <= 0)
+        return 0;
+    }
+    if (rc < 0)
         return rc;
-    rc = jobq__sqlite_insert_job(store, item, queue, due_ms, now_ms, SQL_KEY_AWAITED);
-    if (rc <= 0)
-        return rc ? rc : jobq__sqlite_constraint_error();
+
+    inserted = jobq__sqlite_insert_job(store, item, queue, due_ms, now_ms, SQL_KEY_AWAITED);
+    if (inserted < 0)
+        return inserted;
+    if (!inserted)
+        return jobq__sqlite_constraint_error();
     snprintf(item->key_owner, sizeof(item->key_owner), "%.*s", (int)item->id.n,
              (const char *)item->id.p);
     item->result = JOBQ_PUSH_REPLACED;
@@ -96,7 +105,8 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
 
     if (rc < 0)
         return rc;
-    return job.is_reserved || (job.has_attachments && !job.is_successor)
-               ? add_successor(store, item, queue, due_ms, now_ms)
-               : replace_waiting(store, item, &job, due_ms, now_ms);
+    /* Overwriting an owner that has attachments would lose its stored steps and signals. */
+    if (job.is_reserved || (job.has_attachments && !job.is_successor))
+        return add_successor(store, item, queue, due_ms, now_ms);
+    return replace_waiting(store, item, &job, due_ms, now_ms);
 }

@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries, deletes or ends the delay of jobs by id.
+ * An operator's actions on jobs that are given by id: retry a dead job, run a delayed job now, or
+ * delete a job (jobq_update_params in driver/interface.h). One query decides for each job whether
+ * the action is allowed. A dry run stops there. `seq` is a job's primary key.
  */
 #include <jobqueue/inspect.h>
 
 #include "driver/sqlite/sql/queries/update.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* With `fresh`, the job loses its attachments, which hold its stored steps, and starts over. */
 static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_ms)
 {
     const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
     int rc = fresh ? jobq__sqlite_delete_attachments(store, seq) : 0;
 
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_USE_CAPACITY, ARGS(INTEGER(seq)));
-    rc = rc ? rc
-            : jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
-    rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);
-    return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_READY);
+    if (rc == 0)
+        rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
+    rc = rc ? rc : jobq__sqlite_journal_change(store, seq, change);
+    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
 }
 
 static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *edit)
@@ -27,23 +30,31 @@ static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *e
     return rc ? rc : jobq__sqlite_add_history(store, seq, edit->history);
 }
 
+/* Applies the action to the job params->ids[i], or stores in params->results[i] why it cannot. */
 static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
 {
     enum { SEQ, STATE, RESULT, COLUMNS };
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
     int64_t job[COLUMNS];
-    int rc =
+    const int found =
         jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
                             ARGS(STRING(params->ids[i]), INTEGER(now_ms), INTEGER(params->action),
                                  INTEGER(params->states), INTEGER(params->only_plain),
                                  INTEGER(params->fences ? params->fences[i] : INT64_MAX)),
                             job, COLUMNS);
 
-    params->results[i] = rc > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
+    params->results[i] = found > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
+    if (found < 0)
+        return found;
     if (params->results[i] != 0 || params->dry_run)
-        return rc < 0 ? rc : 0;
-    if (params->edit.body.p && (rc = edit_job(store, job[SEQ], &params->edit)) < 0)
-        return rc;
+        return 0;
+
+    if (params->edit.body.p) {
+        const int rc = edit_job(store, job[SEQ], &params->edit);
+
+        if (rc < 0)
+            return rc;
+    }
     if (params->action == JOBQ_UPDATE_RETRY)
         return retry_job(store, job[SEQ], params->fresh, now_ms);
     if (params->action == JOBQ_UPDATE_RUN_NOW)

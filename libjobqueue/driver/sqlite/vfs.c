@@ -209,6 +209,7 @@ static int shm_close(sqlite3_file *base, int delete_file)
 
     if (file->shm_fd < 0)
         return SQLITE_OK;
+
     while (file->chunk_count > 0)
         munmap(file->chunks[--file->chunk_count], file->chunk_size);
     sqlite3_free(file->chunks);
@@ -230,6 +231,7 @@ static int shm_open_file(database_file *file)
 
     if (fstat(file->fd, &database) != 0)
         return SQLITE_IOERR_FSTAT;
+
     snprintf(path, sizeof(path), "%s-shm", file->path);
     file->shm_fd = jobq__lock_fd_open(path, O_RDWR | O_CREAT | O_NOFOLLOW, database.st_mode & 0777);
     file->shm_read_only = file->shm_fd < 0;
@@ -244,11 +246,15 @@ static int shm_open_file(database_file *file)
     return SQLITE_OK;
 }
 
+/* Each connection locks a byte of the -shm file whose offset depends on its database's inode. If
+ * the database is replaced, other processes can thus tell that the -shm file belongs to the old
+ * one. */
 static off_t owner_byte(ino_t database_inode)
 {
     return SHM_OWNERS_START + 1 + (off_t)(database_inode % SHM_OWNERS_LENGTH);
 }
 
+/* Returns the type of another connection's lock on the range, F_UNLCK if there is none, or -1. */
 static int test_lock(const char *path, off_t start, off_t length)
 {
     const int fd = jobq__lock_fd_open(path, O_RDWR, 0);
@@ -266,10 +272,11 @@ static int test_lock(const char *path, off_t start, off_t length)
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode)
 {
     const off_t own = owner_byte(database_inode);
+    const bool has_other_owner =
+        test_lock(store->shm_path, SHM_OWNERS_START, own - SHM_OWNERS_START) == F_RDLCK ||
+        test_lock(store->shm_path, own + 1, /* to the end */ 0) == F_RDLCK;
 
-    return (test_lock(store->shm_path, SHM_OWNERS_START, own - SHM_OWNERS_START) == F_RDLCK ||
-            test_lock(store->shm_path, own + 1, 0) == F_RDLCK) &&
-           test_lock(store->path, SHARED_START, SHARED_LENGTH) == F_UNLCK;
+    return has_other_owner && test_lock(store->path, SHARED_START, SHARED_LENGTH) == F_UNLCK;
 }
 
 static int shm_record_owner(const database_file *file)
@@ -315,6 +322,7 @@ static int shm_map_chunk(database_file *file, bool extend)
         return SQLITE_IOERR_SHMSIZE;
     if (st.st_size < end && !extend)
         return SQLITE_DONE;
+
     /* Allocate every block now: on a full disk, writing to a mapped hole raises SIGBUS. */
     for (off_t last = st.st_size | (BLOCK_BYTES - 1); last < end; last += BLOCK_BYTES)
         if (write_all(file->shm_fd, "", 1, last) != SQLITE_OK)
@@ -322,6 +330,7 @@ static int shm_map_chunk(database_file *file, bool extend)
     chunks = sqlite3_realloc64(file->chunks, (file->chunk_count + 1) * sizeof(*chunks));
     if (!chunks)
         return SQLITE_NOMEM;
+
     file->chunks = chunks;
     chunk = mmap(NULL, file->chunk_size, protection, MAP_SHARED, file->shm_fd, start);
     if (chunk == MAP_FAILED)
@@ -344,6 +353,7 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
         code = shm_record_owner(file);
     if (code != SQLITE_OK)
         return code;
+
     file->shm_attached = true;
     file->chunk_size = (size_t)(page_size > size ? page_size : size);
     while (code == SQLITE_OK && file->chunk_count <= offset / file->chunk_size)
@@ -399,7 +409,6 @@ static const sqlite3_io_methods methods = {
     .xShmUnmap = shm_close,
 };
 
-/* The database must exist: file.c creates it. */
 /* SQLite gives the -wal file the database's mode, but its group only when it runs as root. */
 static int open_wal(const char *path, sqlite3_file *base, int flags, int *flags_out)
 {
@@ -412,6 +421,7 @@ static int open_wal(const char *path, sqlite3_file *base, int flags, int *flags_
     return rc;
 }
 
+/* The database must exist: file.c creates it. */
 static int vfs_open(sqlite3_vfs *self, const char *path, sqlite3_file *base, int flags,
                     int *flags_out)
 {
@@ -422,6 +432,7 @@ static int vfs_open(sqlite3_vfs *self, const char *path, sqlite3_file *base, int
         return open_wal(path, base, flags, flags_out);
     if (!path || !(flags & SQLITE_OPEN_MAIN_DB))
         return default_vfs->xOpen(default_vfs, path, base, flags, flags_out);
+
     *file = (database_file){.path = path, .fd = jobq__lock_fd_open(path, O_RDWR, 0), .shm_fd = -1};
     if (file->fd < 0) {
         file->fd = jobq__lock_fd_open(path, O_RDONLY, 0);

@@ -2,6 +2,11 @@
  *
  * Waits until a job may be ready. SQLite cannot notify other processes, so this polls: after 1 ms,
  * and then at intervals that double up to 20 ms.
+ *
+ * An idle worker also wakes for a due delayed job, for a pause, restart or cancel request (which
+ * change the control version), and when a queue needs a round, that is, a run of the code that
+ * applies limits and fires schedules. A worker with many queues passes a watch (driver/watch.h), so
+ * that one query covers them all. A producer can instead wait until one job has finished.
  */
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -10,11 +15,15 @@
 
 enum {
     MAX_INTERVAL_MS = 20,
-    RECHECK_MS = 1000 /* of an unchanged database, because a claim expires without a write */
+    /* Even an unchanged database is checked this often, because the lock that another worker holds
+     * for a round can expire without a write. */
+    RECHECK_MS = 1000
 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
+/* Returns 1 if the queue has work now, 0 if not, or an error. Brings *due_out forward to the time
+ * of its next work. Without a queue, it only reads the next due time and the control version. */
 static int check_queue(sqlite_store *store, jobq_slice queue, bool include_rounds, int64_t *due_out,
                        int64_t *control_version_out)
 {
@@ -38,23 +47,26 @@ static int check_queue(sqlite_store *store, jobq_slice queue, bool include_round
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_rounds, int64_t *due_out, int64_t *control_version_out)
 {
-    int rc = 0;
+    int has_work = 0;
 
     *due_out = 0;
     if (count == 0)
-        rc = check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out, control_version_out);
-    for (size_t i = 0; i < count && rc == 0; i++)
-        rc = check_queue(store, queues[i], include_rounds, due_out, control_version_out);
-    return rc;
+        has_work =
+            check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out, control_version_out);
+    for (size_t i = 0; i < count && has_work == 0; i++)
+        has_work = check_queue(store, queues[i], include_rounds, due_out, control_version_out);
+    return has_work;
 }
 
 /* Returns 1 if the awaited job has finished or does not exist. Returns 0 if `id` is absent. */
 static int check_job(sqlite_store *store, jobq_slice id)
 {
-    const int rc =
-        id.p ? jobq__sqlite_select(store, SQL_IS_JOB_LIVE, ARGS(STRING(id)), NULL, 0) : 1;
+    int is_unfinished;
 
-    return rc < 0 ? rc : !rc;
+    if (!id.p)
+        return 0;
+    is_unfinished = jobq__sqlite_select(store, SQL_IS_JOB_LIVE, ARGS(STRING(id)), NULL, 0);
+    return is_unfinished < 0 ? is_unfinished : !is_unfinished;
 }
 
 static int find_work(sqlite_store *store, jobq_watch *watch)
@@ -98,14 +110,17 @@ static int check_store(sqlite_store *store, wait_state *state)
 {
     const jobq_wait *params = state->params;
     int64_t control_version = 0;
-    int rc = jobq__sqlite_poll(store, params->queues, params->queue_count,
-                               /* include_rounds */ true, &state->due_ms, &control_version);
+    int has_work = jobq__sqlite_poll(store, params->queues, params->queue_count,
+                                     /* include_rounds */ true, &state->due_ms, &control_version);
 
-    if (rc == 0 && params->watch)
-        rc = check_watch(store, params->watch, &state->due_ms);
-    rc = rc ? rc : check_job(store, params->job);
-    if (rc != 0)
-        return rc < 0 ? rc : JOBQ_WAIT_JOBS;
+    if (has_work == 0 && params->watch)
+        has_work = check_watch(store, params->watch, &state->due_ms);
+    if (has_work == 0)
+        has_work = check_job(store, params->job);
+    if (has_work < 0)
+        return has_work;
+    if (has_work)
+        return JOBQ_WAIT_JOBS;
     if (params->job.p && params->queue_count == 0)
         state->due_ms = 0; /* a caller that waits for one job ignores other due jobs */
     if (params->control_version && control_version != *params->control_version)
@@ -127,29 +142,41 @@ static int check_if_changed(sqlite_store *store, wait_state *state, int64_t now_
     return check_store(store, state);
 }
 
+static int64_t time_until_due_ms(const sqlite_store *store, const wait_state *state)
+{
+    return state->due_ms ? state->due_ms - jobq__sqlite_clock_ms(store) : INT64_MAX;
+}
+
 /* The store is not held while sleeping, so that another thread can fork. */
 int jobq__sqlite_wait(void *store, const jobq_wait *params)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     const int64_t timeout_ms = params->timeout_ms < 0 ? INT64_MAX : params->timeout_ms;
-    const int64_t max_ms = jobq__min(params->poll_ms > 0 ? params->poll_ms : 1, MAX_INTERVAL_MS);
+    const int64_t max_ms = jobq__min(jobq__max(params->poll_ms, 1), MAX_INTERVAL_MS);
     wait_state state = {.params = params};
 
     for (int64_t interval_ms = 1;; interval_ms = jobq__min(2 * interval_ms, max_ms)) {
-        const int64_t now_ms = jobq__clock_mono_ms(), left_ms = timeout_ms - (now_ms - start_ms);
-        int64_t due_in_ms;
-        int rc = jobq__sqlite_enter(store);
+        const int64_t now_ms = jobq__clock_mono_ms();
+        const int64_t left_ms = timeout_ms - (now_ms - start_ms);
+        const int rc = jobq__sqlite_enter(store);
+        int64_t due_in_ms, sleep_ms;
+        int outcome, woken;
 
-        rc = rc ? rc : jobq__sqlite_leave(store, check_if_changed(store, &state, now_ms));
-        if (rc != 0)
+        if (rc < 0)
             return rc;
-        due_in_ms = state.due_ms ? state.due_ms - jobq__sqlite_clock_ms(store) : INT64_MAX;
+        outcome = jobq__sqlite_leave(store, check_if_changed(store, &state, now_ms));
+        if (outcome != 0)
+            return outcome;
+        due_in_ms = time_until_due_ms(store, &state);
         if (due_in_ms <= 0)
             return JOBQ_WAIT_JOBS;
-        rc = jobq__fd_wait(params->wake_fd,
-                           left_ms > 0 ? jobq__min(interval_ms, jobq__min(left_ms, due_in_ms)) : 0);
-        if (rc != 0)
-            return rc > 0 ? JOBQ_WAIT_WOKEN : jobq__error_wait_failed("sqlite");
+
+        sleep_ms = jobq__min(interval_ms, jobq__min(left_ms, due_in_ms));
+        woken = jobq__fd_wait(params->wake_fd, jobq__max(sleep_ms, 0));
+        if (woken < 0)
+            return jobq__error_wait_failed("sqlite");
+        if (woken)
+            return JOBQ_WAIT_WOKEN;
         if (left_ms <= 0)
             return JOBQ_WAIT_TIMEOUT;
     }

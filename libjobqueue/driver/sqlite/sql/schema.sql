@@ -6,6 +6,14 @@
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
 -- driver finds a row again after reading it, and counters that must keep counting. The store layer
 -- sanitizes the others.
+--
+-- A job is a row of jobqueue_job, to which other tables refer by its primary key, `seq`. Names in
+-- braces are replaced at build time (queries/common.sql). The comments use these terms:
+--
+-- - The coordinator is the part of the library that applies limits, fires schedules and advances
+--   flows (chains and batches). Each of its runs, a round, reads the journal, a log of job events.
+-- - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
+-- - A successor is a job that waits for a started job to release their common unique key.
 
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.

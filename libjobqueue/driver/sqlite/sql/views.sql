@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of the first schema version. Each is dropped first because tools that drop all tables, such
--- as Laravel's migrate:fresh, can leave views behind.
+-- Views of the first schema version; schema.sql describes the tables and the terms. jobqueue_jobs
+-- is for people. jobqueue_push and jobqueue_done act as stored procedures: an application inserts a
+-- row to push or complete a job in its own transaction, and a trigger does the work.
+--
+-- Each view is dropped first because tools that drop all tables, such as Laravel's migrate:fresh,
+-- can leave views behind.
+--
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
 -- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
 
@@ -78,8 +83,9 @@ FROM jobqueue_queue q;
 -- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
 -- unique key, and 0 to keep it.
 --
--- No other connection can write before the commit, so a deferred push is applied at once. It only
--- ignores the capacity and hides its result, as it does on a server.
+-- On a database server, a deferred push takes effect after the commit, so that it locks nothing.
+-- Here no other connection can write before the commit, so it is applied at once. To behave alike,
+-- it ignores the capacity and always reports 'stored'.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
@@ -87,6 +93,14 @@ SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms,
     tracked, dedup_ms
 FROM jobqueue_job WHERE 0;
 
+-- A trigger has neither variables nor IF. The single row of jobqueue_push_result serves as the
+-- variables, and each statement has a WHERE clause that matches only in the case that it handles:
+--
+-- 1. Delete an expired job that has the same id, and create the queue if necessary.
+-- 2. Decide on the result.
+-- 3. If that is 'replaced', remove the waiting job from the table of its state and overwrite it.
+-- 4. If it is 'stored' or 'successor', insert the job.
+-- 5. Add the job to the table of delayed, ready or blocked jobs.
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
 BEGIN
     -- Delete a job with the same id if its retention has expired.

@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- The activity log (jobq_activity in driver/interface.h).
+-- The activity log, in which workers record metrics, recently completed jobs and past queue lengths
+-- for the dashboard. An entry is identified by its kind, queue, time (`at`) and label. Its kind
+-- determines what the four sums, the peak and the data mean (core/activity.h). Its weight is what
+-- it counts towards the size limit of the log.
 
 -- name: add_activity
+-- Several workers can report on the same period, so an existing entry accumulates their values.
 -- params: kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data
 INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
 VALUES (:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data)
@@ -23,6 +27,8 @@ WHERE kind = :kind AND at >= :since AND at < :before
 ORDER BY at DESC;
 
 -- name: delete_excess_activity
+-- Keeps the newest entries until their weights add up to :weight. `newer` is the total weight of
+-- the entries that are newer than a row.
 -- params: kind, queue, weight
 DELETE FROM jobqueue_activity WHERE rowid IN (
     SELECT id FROM (
@@ -36,6 +42,7 @@ DELETE FROM jobqueue_activity WHERE rowid IN (
     SELECT rowid FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit);
 
 -- name: get_oldest_activity
+-- The caller is about to delete these entries, and does not need their data.
 -- params: kind, queue, limit
 SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, '' FROM jobqueue_activity
 WHERE kind = :kind AND queue = :queue ORDER BY at, label LIMIT :limit;

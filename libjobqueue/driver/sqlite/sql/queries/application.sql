@@ -31,13 +31,16 @@ INSERT INTO jobqueue_done (seq, nonce, keep_ms, result, history, tombstone) VALU
     CAST(:seq AS INTEGER), CAST(:nonce AS INTEGER), CAST(:keep_ms AS INTEGER),
     CAST(:result AS BLOB), CAST(:history AS BLOB), CAST(:tombstone AS INTEGER));
 
--- The remaining statements are those of jobq_tx_dialect, which describes them.
+-- The library runs the remaining statements on the application's connection too, for example to
+-- create a batch or send a signal in its transaction (jobq_tx_dialect in driver/interface.h). The
+-- state of batches is kept as key-value pairs in jobqueue_kv.
 
 -- name: tx_database_get
 -- The first row is that of the main database.
 PRAGMA database_list;
 
 -- name: tx_empty_begin
+-- Fails if the application has a transaction open, which is how the library detects one.
 BEGIN;
 
 -- name: tx_empty_commit
@@ -76,6 +79,7 @@ SELECT hex(value) FROM jobqueue_kv
 WHERE queue = (SELECT id FROM jobqueue_queue WHERE name = :queue) AND key = CAST(:key AS BLOB);
 
 -- name: tx_keys_add
+-- The caller appends one tx_keys_add_row for each key.
 INSERT INTO jobqueue_kv (queue, key, value) VALUES;
 
 -- name: tx_keys_add_row
@@ -83,18 +87,21 @@ INSERT INTO jobqueue_kv (queue, key, value) VALUES;
 ((SELECT id FROM jobqueue_queue WHERE name = :queue), CAST(:key AS BLOB), CAST(:value AS BLOB));
 
 -- name: tx_key_swap
+-- Compare-and-swap: an existing key is changed only if it still has the :expected value.
 -- params: queue, key, value, expected
 INSERT INTO jobqueue_kv (queue, key, value) VALUES (
     (SELECT id FROM jobqueue_queue WHERE name = :queue), CAST(:key AS BLOB), CAST(:value AS BLOB))
 ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value WHERE value = CAST(:expected AS BLOB);
 
 -- name: tx_message_add
+-- Appends a message to the queue's event log, for a worker to process after the commit.
 -- params: queue, id, data
 INSERT INTO jobqueue_journal (queue, kind, mark, job_id, data) VALUES (
     (SELECT id FROM jobqueue_queue WHERE name = :queue), {JOURNAL_MESSAGE},
     (SELECT now FROM jobqueue_clock), CAST(:id AS TEXT), CAST(:data AS BLOB));
 
 -- name: tx_job_queue_get
+-- Finds the queue of a job that is not done, or of an unprocessed message about that job.
 -- params: id, message_id
 SELECT (SELECT name FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead FROM (
     SELECT queue, state = {DEAD} AS is_dead FROM jobqueue_job

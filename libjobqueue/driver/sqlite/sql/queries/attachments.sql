@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading and writing a job's attachments. `seq` is the job's primary key. The awaited key is the
--- attachment whose write ends the job's delay.
+-- Reading and writing a job's attachments: the key-value pairs in which a job with steps keeps its
+-- step results and the signals that were sent to it. `seq` is the job's primary key.
+--
+-- A job that waits for a signal is delayed, and `awaited` holds the key whose write ends the delay.
 
 -- name: find_attachment_owner
 -- :worker_id is NULL unless the job must be reserved under the lease token (:seq and :nonce).

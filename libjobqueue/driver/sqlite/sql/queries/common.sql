@@ -5,6 +5,9 @@
 --
 -- Common parameters: :queue is an id from jobqueue_queue and :now is the wall clock. Leases use
 -- :uptime, the milliseconds since the boot whose id is :boot. A CROSS JOIN fixes the join order.
+--
+-- `seq` is a job's primary key, and `rank` is its priority as a sort key. ../schema.sql describes
+-- the tables. The coordinator is the part of the library that applies limits and fires schedules.
 
 -- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED, RESERVED or
 -- BLOCKED.
@@ -49,7 +52,8 @@ EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.worker = {worker}.key)
 EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq)
 
 -- fragment: is_blocked_entry(entry, job)
--- Whether a row of jobqueue_blocked is the entry of the job.
+-- Whether a row of jobqueue_blocked is the entry of the job. Its rank is lower by RANKS if the job
+-- goes ahead of the rest of its group.
 {entry}.queue = {job}.queue AND {entry}.group_name = {job}.group_name
     AND {entry}.rank IN ({job}.rank, {job}.rank - {RANKS})
     AND {entry}.available_at = {job}.available_at AND {entry}.seq = {job}.seq
@@ -70,7 +74,8 @@ CASE WHEN j.state <> {LIVE} THEN j.state
 failures + crashes + suspensions > 0 AND state = {LIVE} AND awaited IS NULL
 
 -- fragment: retrying_jobs
--- The jobs j of jobq_counts.retrying.
+-- The jobs j that wait for another try. Either an attempt has failed or crashed, or the job was
+-- suspended with an error and is delayed, which means that one of its steps will be retried.
 jobqueue_job j INDEXED BY jobqueue_job_retrying
 WHERE j.queue = :queue AND {may_be_retrying}
     AND (failures + crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED}
@@ -85,16 +90,18 @@ WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {jo
     AND b.available_at > {now})
 
 -- fragment: group_without_suffix
--- The group with which the job was pushed, given its lane.
+-- The group with which the job was pushed. The coordinator can append a suffix to group_name, to
+-- separate the jobs to which different limits apply (lanes.sql).
 substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEPARATOR})) - 1)
 
 -- fragment: has_journal(queue)
+-- Whether the queue has job events that the coordinator has not processed yet.
 (EXISTS (SELECT 1 FROM jobqueue_journal WHERE queue = {queue}.id)
     OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))
 
 -- fragment: is_claimed(queue)
--- Whether the coordinator's claim is in force. Without the upper bound, the claim of a dead process
--- would last for as long as the clock was set back.
+-- Whether a process holds the coordinator's lock on the queue. Without the upper bound, the lock of
+-- a dead process would last for as long as the clock was set back.
 ({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)
 
 -- fragment: reset_counters

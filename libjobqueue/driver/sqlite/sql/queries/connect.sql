@@ -3,6 +3,8 @@
 -- Connection settings and transactions.
 
 -- name: configure_connection
+-- The page cache has 4000 KiB. A write-ahead log that has grown beyond 64 MiB is truncated when
+-- SQLite reuses it.
 PRAGMA cache_size = -4000;
 PRAGMA temp_store = MEMORY;
 PRAGMA secure_delete = OFF;

@@ -8,6 +8,8 @@
 SELECT {control_version};
 
 -- name: get_control
+-- Returns one row for each pause that is in force. The outer join yields a row with the two
+-- counters even if there is no pause.
 -- params: now
 SELECT :now, {control_version}, (SELECT value FROM jobqueue_control WHERE name = 'generation'),
     p.queue, p.until, p.attribution
@@ -24,6 +26,8 @@ INSERT INTO jobqueue_control (name, value) VALUES ('generation', 1)
 ON CONFLICT DO UPDATE SET value = value + 1;
 
 -- name: pause
+-- The name '' means all queues, and :until = 0 means until resumed. The attribution says who paused
+-- the queue, and why.
 -- params: queue_name, until, attribution
 INSERT OR REPLACE INTO jobqueue_pause (queue, until, attribution)
 VALUES (ifnull(:queue_name, ''), :until, :attribution);
@@ -40,6 +44,7 @@ LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
 WHERE j.id = :id AND j.state = {LIVE};
 
 -- name: request_cancel
+-- :request is 1 (cooperative) or 2 (hard). A cooperative request never replaces a hard one.
 -- params: seq, request
 UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
 

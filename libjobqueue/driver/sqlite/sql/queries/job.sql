@@ -17,40 +17,41 @@ INSERT INTO jobqueue_queue (name) VALUES (:name);
 -- fragment: entry_of_job
 SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
 
--- name: schedule_ready
--- Inserts nothing if the job must be blocked instead.
+-- name: add_to_ready
+-- Inserts nothing for a job that has a group and has not passed its limits (is not admitted) yet.
 -- params: seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
 {entry_of_job} AND (group_name IS NULL OR admission & {ADMISSION_ADMITTED});
 
--- name: schedule_rescued
+-- name: add_to_rescued
 -- params: seq
 INSERT INTO jobqueue_rescued (queue, rank, available_at, seq) {entry_of_job};
 
--- name: schedule_delayed
+-- name: add_to_delayed
 -- params: seq
 INSERT INTO jobqueue_delayed (queue, rank, due, seq) {entry_of_job};
 
--- name: schedule_blocked
+-- name: add_to_blocked
+-- `rank` is the priority as a sort key. Subtracting RANKS puts the job ahead of every priority.
 -- params: seq, goes_first
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT queue, group_name, rank - :goes_first * {RANKS}, available_at, seq
 FROM jobqueue_job WHERE seq = :seq;
 
--- name: unschedule_ready
+-- name: remove_from_ready
 -- params: seq
 DELETE FROM jobqueue_ready WHERE (queue, rank, available_at, seq) = ({entry_of_job});
 
--- name: unschedule_rescued
+-- name: remove_from_rescued
 -- params: seq
 DELETE FROM jobqueue_rescued WHERE (queue, rank, available_at, seq) = ({entry_of_job});
 
--- name: unschedule_delayed
+-- name: remove_from_delayed
 -- params: seq
 DELETE FROM jobqueue_delayed
 WHERE (due, seq) = (SELECT available_at, seq FROM jobqueue_job WHERE seq = :seq);
 
--- name: unschedule_blocked
+-- name: remove_from_blocked
 -- params: seq
 DELETE FROM jobqueue_blocked WHERE (queue, group_name, rank, available_at, seq) = (
     SELECT b.queue, b.group_name, b.rank, b.available_at, b.seq
@@ -78,7 +79,9 @@ WHERE seq = :seq
 UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {claims_key(j)};
 
 -- name: delete_simple_job
--- :is_reported says that the deletion is already in the journal, if it belongs there.
+-- Deletes the job only if nothing else needs to be cleaned up. The end of a job that counts against
+-- a limit (`admission`) or belongs to a batch or chain (`journaled`) must first be reported in
+-- jobqueue_journal. :is_reported says that this has been done.
 -- params: seq, is_reported
 DELETE FROM jobqueue_job
 WHERE seq = :seq AND NOT has_detail AND NOT has_attachments AND unique_key IS NULL

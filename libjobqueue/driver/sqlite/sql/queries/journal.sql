@@ -1,10 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
--- until the coordinator admits it. An arrival counts the jobs of a group that became blocked. The
--- trigger jobqueue_job_blocked records it. `rank` encodes the priority, and `seq` is a primary key.
+-- Blocked jobs, and each queue's journal, a log of job events. The library's coordinator reads the
+-- journal to apply limits and advance batches (doc/internals/coordination.md):
+--
+-- 1. A job that has a group is blocked instead of ready. A trigger counts it in jobqueue_arrival.
+-- 2. The coordinator "admits" the job when the limits allow it. The job becomes ready, and its
+--    column `admission` gets flags that say so.
+-- 3. When those flags change, for example because the job ends, a journal entry reports it. For a
+--    job that is `journaled`, such as a member of a batch, the entry also says how it ended.
+--
+-- `seq` is a primary key, and `rank` is the priority as a sort key.
 
 -- fragment: new_admission
+-- The job's flags after a change. Flags are added only to a job that has some.
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
 
 -- name: insert_change
@@ -25,11 +33,13 @@ WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (jou
 UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
 
 -- name: keep_group_order
+-- If the clock has stepped back, new jobs must not overtake the blocked jobs of their group.
 -- params: first_seq, last_seq, now
 UPDATE jobqueue_job SET available_at = {future_of_group(jobqueue_job, :now)}
 WHERE seq BETWEEN :first_seq AND :last_seq AND available_at < {future_of_group(jobqueue_job, :now)};
 
 -- name: block_job
+-- A job that had been admitted goes ahead of its whole group, by getting a negative rank.
 -- params: seq
 INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT queue, group_name, rank - iif(admission, {RANKS}, 0), available_at, seq
@@ -48,13 +58,15 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
     AND available_at = :available_at AND seq = :seq;
 
 -- name: admit_job
--- Changes nothing if the entry in jobqueue_blocked belongs to a job that was deleted by hand.
+-- Clearing the lowest bit of the rank puts the job ahead of the ready jobs of its priority that
+-- have not waited for a limit. Nothing changes if the blocked job was deleted by hand.
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
     AND state = {LIVE} AND admission IN (0, {ADMISSION_WATCHED});
 
 -- name: insert_shortfall
+-- Reports that the group had :job_count fewer blocked jobs than the coordinator wanted to admit.
 -- params: queue, group_name, flags, job_count, mark
 INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
 VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :job_count, :mark);
@@ -81,6 +93,8 @@ ORDER BY group_name LIMIT :limit;
 DELETE FROM jobqueue_journal WHERE seq = :seq AND queue = :queue;
 
 -- name: delete_arrival
+-- The coordinator has processed :job_count arrivals. If more have been counted since, this deletes
+-- nothing, and the caller runs reduce_arrival.
 -- params: queue, group_name, job_count
 DELETE FROM jobqueue_arrival
 WHERE queue = :queue AND group_name = :group_name AND job_count <= :job_count;

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- The coordinator's keys, and the claim and status of a queue (doc/internals/coordination.md). The
--- claim is a lock with an expiry.
+-- The storage of the coordinator, the part of the library that applies limits, fires schedules and
+-- advances batches (see kv.c). It keeps its state in key-value pairs for each queue.
+--
+-- One process at a time may run it for a queue. That process holds the claim: a lock that has a
+-- token (`claim`) and expires. On releasing it, the process stores when the coordinator must run
+-- again (`wake_at`), and the JOBQ_QUEUE_* flags for the workers.
 
 -- name: get_status
 -- params: queue, now

@@ -1,12 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Peeking at waiting jobs and moving them between lanes (doc/internals/coordination.md). A job's
--- lane is its group_name. `rank` encodes the priority, and is even if the job is admitted.
+-- Reading waiting jobs without reserving them (peeking), and moving them between lanes.
+--
+-- Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group to which the
+-- same pauses and limits apply, and its name is stored in group_name (see lanes.c). A job that has
+-- passed its limits is admitted, and is ready.
+--
+-- `seq` is a job's primary key. `rank` is 2 * (9 - priority), plus 1 unless the job is admitted.
 
 -- fragment: peeked_columns(lane)
+-- The columns of jobq_peeked_job, for the job j and its row e in jobqueue_blocked or
+-- jobqueue_ready. :range tells the caller to which of its requests the row belongs.
 :range, j.id, j.name, j.header, {lane}, j.admission,
-    j.failures OR j.crashes OR j.releases OR j.suspensions, j.enqueued_at,
-    e.rank < 0, j.rank, e.available_at, e.seq, CASE WHEN :with_bodies THEN j.body END
+    j.failures OR j.crashes OR j.releases OR j.suspensions, -- the job has run before
+    j.enqueued_at,
+    e.rank < 0, -- it goes ahead of the rest of its lane
+    j.rank, e.available_at, e.seq, CASE WHEN :with_bodies THEN j.body END
 
 -- name: peek_blocked
 -- params: queue, range, limit, with_bodies, lane
@@ -16,6 +25,8 @@ WHERE e.queue = :queue AND e.group_name = :lane
 ORDER BY e.rank, e.available_at, e.seq LIMIT :limit;
 
 -- name: peek_admitted
+-- Returns admitted jobs, lowest priority first. Looking up the even rank of each priority skips the
+-- other ready jobs without reading them.
 -- params: queue, range, limit, with_bodies, lane, below_priority
 WITH RECURSIVE priorities (priority) AS (
     SELECT 0 UNION ALL SELECT priority + 1 FROM priorities WHERE priority < {TOP_PRIORITY})
@@ -26,7 +37,8 @@ CROSS JOIN jobqueue_job j ON j.seq = e.seq
 WHERE p.priority < :below_priority AND j.group_name IS NOT NULL LIMIT :limit;
 
 -- name: is_as_peeked
--- The id is compared because a new job can get the seq of a deleted one.
+-- Returns a row if the job has not changed since it was read. The id is compared because a new job
+-- can get the seq of a deleted one.
 -- params: seq, id, lane, available_at, queue
 SELECT 1 FROM jobqueue_job
 WHERE seq = :seq AND id = :id AND group_name = :lane AND available_at = :available_at

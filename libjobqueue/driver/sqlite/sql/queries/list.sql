@@ -5,12 +5,17 @@
 -- :keys_only omits the payload, error, history and result. A successor is a job that waits for a
 -- reserved job to release its unique key. `deadline_base` is the time from which relative
 -- deadlines, such as the expiry, count.
+--
+-- Each listing returns the :limit jobs whose sort key follows (:after_rank, :after_time,
+-- :after_seq), and uses 0 for the parts of that key that it does not need. Names in braces are
+-- constants, or fragments from this file and common.sql.
 
 -- fragment: counter(column)
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.
 max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
 
 -- fragment: detail(value)
+-- has_detail is false if the job has no error, history or result, which saves the lookups.
 CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
 -- fragment: is_omitted(column)
@@ -18,9 +23,10 @@ CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 (:omits_large AND length({column}) > {LARGE_BYTES})
 
 -- fragment: job_columns
--- The columns of jobq__sql_read_job. The history has several rows, so its column holds the job's
--- seq, with which statement.c runs get_history.
+-- The columns of jobq__sql_read_job, for the job j and the tables of job_joins. The stored delivery
+-- count and fence do not include a current reservation, so that is added.
 q.name,
+-- The state.
 CASE WHEN w.key IS NOT NULL THEN {RESERVED} WHEN r.seq IS NOT NULL THEN {READY}
     ELSE {unreserved_state} END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
@@ -28,15 +34,18 @@ j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
 {counter(releases)}, {counter(stalls)}, {counter(snoozes)},
 {counter(snoozed_since)}, {counter(snoozed_for)}, {counter(fence)} + (r.seq IS NOT NULL),
 {counter(enqueued_at)}, {counter(deadline_base)}, {counter(suspensions)},
-j.died_at, j.reason, j.rescued, w.id, w.lease_expires_at - :uptime + :now, j.cancel,
+j.died_at, j.reason, j.rescued, w.id,
+w.lease_expires_at - :uptime + :now, -- the end of the lease, on the wall clock
+j.cancel,
 CASE WHEN NOT :keys_only THEN j.header END,
 CASE WHEN NOT :keys_only AND NOT {is_omitted(j.body)} THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
-{detail(j.seq)},
+{detail(j.seq)}, -- stands for the history, which statement.c reads with get_history
 CASE WHEN j.has_detail AND NOT :keys_only THEN (SELECT result FROM jobqueue_result
     WHERE seq = j.seq AND NOT (j.state = {DONE} AND {is_omitted(result)})) END,
 j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
 CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR} WHEN {claims_key(j)} THEN {UNIQUE_OWNER} END,
+-- Whether a blocked job goes ahead of the rest of its group.
 (SELECT e.rank < 0 FROM jobqueue_blocked e WHERE {is_blocked_entry(e, j)}),
 j.has_attachments, j.awaited, j.seq, CASE WHEN {is_omitted(j.body)} THEN length(j.body) END
 
@@ -71,6 +80,8 @@ SELECT * FROM (
     ORDER BY 1, 2, 3 LIMIT :limit)
 
 -- name: list_ready
+-- Merges the first jobs of four sources: ready jobs, jobs that were recovered from a dead worker
+-- (rescued), delayed jobs that are due, and reserved jobs whose lease has expired.
 -- params: boot, uptime, now, keys_only, omits_large, queue, limit
 -- params: after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
@@ -85,6 +96,7 @@ WITH keys (rank, time, tiebreaker, seq) AS (
             AND (due, seq) > (:after_time, :after_seq)
         ORDER BY 2, 3 LIMIT :limit)
     UNION ALL
+    -- The due jobs of later ranks must be sorted.
     {first_entries(jobqueue_delayed, due,
         queue = :queue AND due <= :now AND rank > :after_rank AND :after_rank < {RANKS} - 1)}
     UNION ALL
@@ -138,7 +150,9 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page};
 
 -- name: list_blocked
--- Lists from :after_group to the last lane of :group_name. Every string sorts before the blob x''.
+-- Lists the jobs that wait for a limit, by group. A stored group name can have a suffix that starts
+-- with LANE_SEPARATOR, and the upper bound includes those names. Without :group_name there is no
+-- upper bound, because every string sorts before the blob x''.
 -- params: boot, uptime, now, keys_only, omits_large, queue, limit
 -- params: after_rank, after_time, after_seq
 -- params: reason, min_age, group_name, after_group
@@ -151,8 +165,10 @@ WHERE b.queue = :queue AND b.group_name < ifnull(:group_name || char({LANE_SEPAR
 ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;
 
 -- fragment: dead_page(queue_condition)
--- Each reason is read separately, so that the jobs of other reasons cost nothing. The sort key is
--- negated to list the newest job first.
+-- The index is sorted by the reason why a job died. `reasons` finds the distinct ones, and each is
+-- read separately, so that the jobs of other reasons cost nothing. :reason is one of them, 0 for
+-- all, or REASON_ANY_FAILURE for all but cancellation. The sort key is negated to list the newest
+-- job first.
 WITH RECURSIVE reasons (code) AS (
     SELECT min(reason) FROM jobqueue_job WHERE state = {DEAD} AND {queue_condition}
     UNION ALL

@@ -20,6 +20,7 @@ ORDER BY e.rank, e.available_at, e.seq
 LIMIT :limit
 
 -- fragment: prefix_of(table)
+-- The entries up to and including the last one that reserve.c has taken.
 {table} WHERE queue = :queue AND (rank, available_at, seq) <= (:last_rank, :last_time, :last_seq)
 
 -- fragment: reserve_prefix(table)
@@ -51,6 +52,7 @@ DELETE FROM {prefix_of(jobqueue_ready)};
 DELETE FROM {prefix_of(jobqueue_rescued)};
 
 -- fragment: delete_stale_entries(table)
+-- Repairs an inconsistent store: deletes the entries that do not match a waiting job.
 DELETE FROM {table} AS e
 WHERE queue = :queue AND NOT EXISTS (
     SELECT 1 FROM jobqueue_job j
@@ -59,6 +61,7 @@ WHERE queue = :queue AND NOT EXISTS (
         AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq))
 
 -- name: delete_stale_ready
+-- Also deletes the entries that are in both tables.
 -- params: queue
 {delete_stale_entries(jobqueue_ready)} OR (queue = :queue AND (rank, available_at, seq) IN (
     SELECT r.rank, r.available_at, r.seq FROM jobqueue_rescued r WHERE r.queue = :queue));

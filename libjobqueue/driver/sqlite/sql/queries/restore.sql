@@ -1,9 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Restoring jobs and journal entries from another store (jobq_restore in driver/interface.h).
--- ../schema.sql describes the columns.
+-- Inserting jobs that were read from another store, and the unprocessed job events of its journal
+-- (see restore.c). ../schema.sql describes the columns. All SQL drivers share the parameter lists,
+-- so some parameters are not used here.
 
 -- name: restore_job
+-- Every waiting job gets the state LIVE. :unique_role says whether the job owns its unique key,
+-- waits for it (a successor), or has released it.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
@@ -34,6 +37,7 @@ VALUES (:queue, :group_name, :id, :header, :data, :kind, :old_admission, :new_ad
     :reason, :job_count, :mark);
 
 -- name: restore_arrival
+-- An arrival is an event that counts the jobs of a group that have begun to wait for a limit.
 -- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
 INSERT INTO jobqueue_arrival (queue, group_name, job_count) VALUES (:queue, :group_name, :job_count)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading the schema's version, and discarding planner statistics.
+-- Reading the schema's version, and discarding the planner statistics of the queue's tables. Those
+-- tables change size so quickly that an application's ANALYZE leads to table scans (see schema.c).
 
 -- fragment: has_object(name)
 EXISTS (SELECT 1 FROM sqlite_master WHERE type IN ('table', 'view') AND name = {name})

@@ -3,6 +3,9 @@
 -- Recording the outcome of reserved jobs: done, retry, requeue, block or dead. `seq` is the job's
 -- primary key, and :nonce is the random number that identifies its reservation. has_detail says
 -- that the job has an error, history or result.
+--
+-- `rank` is the priority as a sort key. It is even for a job that has passed a limit, which puts
+-- that job first. `rank | 1` takes this advantage away when the job has to wait again.
 
 -- name: delete_reservation
 -- params: seq, nonce, worker
@@ -25,6 +28,8 @@ INSERT OR REPLACE INTO jobqueue_result (seq, result) VALUES (:seq, :result);
 UPDATE jobqueue_job SET has_detail = 1 WHERE seq = :seq AND NOT has_detail;
 
 -- name: clear_body
+-- For a done job that is kept only to detect a repeated push of its id. If this changes nothing,
+-- the caller deletes the job's attachments (its stored steps) and repeats it.
 -- params: seq
 UPDATE jobqueue_job SET body = x'' WHERE seq = :seq AND NOT has_attachments;
 
@@ -49,6 +54,7 @@ WHERE seq = :seq;
 UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
 
 -- name: return_to_group
+-- Prepares the job to wait for the limits of its group again, or for those of :group_name.
 -- params: seq, adds_detail, group_name
 UPDATE jobqueue_job
 SET group_name = ifnull(:group_name, group_name), rescued = 0, rank = rank | 1, {end_delivery}
@@ -56,14 +62,16 @@ WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 
 -- name: revise_job
+-- A framework can give a retry a new payload, priority and group.
 -- params: seq, header, body, rank, group_name
 UPDATE jobqueue_job
 SET header = :header, body = :body, rank = :rank, group_name = ifnull(:group_name, group_name)
 WHERE seq = :seq;
 
 -- name: retry_job
--- A job with a cancel request skips the delay, so that a worker cancels it promptly. With
--- :awaits, so does a job whose awaited key has been written.
+-- A job with a cancel request skips the delay, so that a worker cancels it promptly. :awaits means
+-- that the delay is a wait for a signal or child job. If that has already arrived, it has cleared
+-- `awaited`, and the delay is skipped too.
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
 -- params: snoozed_for, suspensions, now, delay, awaits
 UPDATE jobqueue_job

@@ -7,6 +7,7 @@
 SELECT name FROM jobqueue_queue ORDER BY name;
 
 -- name: deferred_queues
+-- The queues with undelivered signals that were sent in an application's transaction.
 SELECT name FROM jobqueue_queue WHERE id IN (
     SELECT queue FROM jobqueue_journal
     WHERE kind = {JOURNAL_MESSAGE} AND job_id IS NOT NULL);
@@ -46,7 +47,9 @@ SELECT :now,
     (SELECT count(*) FROM {retrying_jobs}) AS retrying;
 
 -- fragment: page_summary
--- The row for jobq__sql_read_backlog_page.
+-- The next queries count a long queue in pages, so that no call takes long. Each returns the number
+-- of jobs on its page, and the last job's sort key (group, rank, time, seq), after which the next
+-- page starts. Parts of the key that a table lacks are '' or 0.
 SELECT (SELECT count(*) FROM page), * FROM page ORDER BY 2 DESC, 3 DESC, 4 DESC, 5 DESC LIMIT 1
 
 -- name: count_ready_page
@@ -73,6 +76,7 @@ WITH page AS (
 {page_summary};
 
 -- name: count_other_page
+-- These jobs are few, so they form a single page.
 -- params: queue
 SELECT (SELECT count(*) FROM jobqueue_rescued WHERE queue = :queue)
     + (SELECT count(*) FROM {queue_reservations})

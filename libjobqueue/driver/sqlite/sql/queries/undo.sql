@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- The undo log of the memory store. While jobqueue_undo_label has a row, triggers write the inverse
--- of each change to jobqueue_undo. An inverse compares all columns, so it leaves a row alone that
--- has changed again since.
+-- The undo log of the memory store, with which test helpers take back the pushes of a transaction
+-- that the application has rolled back (see undo.c).
+--
+-- While jobqueue_undo_label has a row, triggers write the inverse of each change to jobqueue_undo.
+-- An inverse compares all columns, so it leaves a row alone that has changed again since.
 
 -- name: undo_has_log
 SELECT count(*) FROM sqlite_temp_master WHERE name = 'jobqueue_undo';
@@ -14,8 +16,17 @@ CREATE TEMP TABLE jobqueue_undo_label(label INTEGER NOT NULL);
 CREATE TEMP TABLE jobqueue_undo(label INTEGER NOT NULL, statement TEXT NOT NULL);
 
 -- name: undo_triggers
--- Returns the script that creates the triggers. It omits the rows that all producers share: those
--- of jobqueue_queue, and the keys of internal queues, whose names start with a control character.
+-- Returns a script that creates three triggers for each table. For a table t(a, b), one of them is:
+--
+--     CREATE TEMP TRIGGER t_INSERT AFTER INSERT ON main.t BEGIN
+--         INSERT INTO jobqueue_undo SELECT label,
+--             'DELETE FROM t WHERE (a,b) IS (' || quote(new.a) || ',' || quote(new.b) || ')'
+--         FROM jobqueue_undo_label;
+--     END
+--
+-- `logged` builds the lists of columns and values, `inverse` the statement in the third line, and
+-- the last SELECT the trigger around it. The log omits the rows that all producers share: those of
+-- jobqueue_queue, and the keys of internal queues, whose names start with a control character.
 WITH logged AS (
     SELECT t.name,
         group_concat(c.name) AS columns,

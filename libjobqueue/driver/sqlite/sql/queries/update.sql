@@ -1,10 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Updating jobs by id. `deadline_base` is the time from which relative deadlines, such as the
--- expiry, count.
+-- An operator's actions on a job: retry it, run it now, or delete it (see update.c). `seq` is the
+-- job's primary key. Names in braces are C constants, or fragments from common.sql.
 
 -- name: find_job_to_update
--- The last column is the job's result (jobq_update_params).
+-- Finds an unreserved job whose state is in the bit mask :states, unless it has run since the
+-- caller read its delivery counter, the fence. The last column is 0, or why the action is refused:
+-- - EPENDING: the job belongs to a batch or chain, or has stored steps, and :only_plain is set.
+-- - ELIMIT: its retention has ended.
+-- - EEXISTS: another job owns its unique key.
+-- - EINVAL: it waits for a signal or child job, not for a time.
 -- params: id, now, action, states, only_plain, fence
 SELECT seq, state, CASE
     WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
@@ -23,6 +28,9 @@ WHERE id = :id AND :states & (1 << {unreserved_state}) AND CAST(fence AS INTEGER
 UPDATE jobqueue_job SET header = :header, body = :body, has_detail = 1 WHERE seq = :seq;
 
 -- name: retry_dead_job
+-- The job starts as if it had just been pushed. Relative deadlines, such as its expiry, count from
+-- deadline_base. It must pass its limits again, so it loses the group suffix and the even rank that
+-- those gave it.
 -- params: seq, now
 UPDATE jobqueue_job
 SET state = {LIVE}, key_state = {KEY_OWNED}, reason = 0, died_at = NULL, keep_until = NULL,

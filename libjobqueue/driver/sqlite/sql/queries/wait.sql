@@ -1,6 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- The checks of a client that waits for jobs.
+-- The queries with which an idle worker polls for work (see wait.c).
+--
+-- Work is a ready job, or a round: one run of the coordinator, which applies limits and fires
+-- schedules. A queue needs a round when its timer (wake_at) is due, when its limits would let a
+-- blocked job run (the flag QUEUE_HAS_RUNNABLE), or when it has unprocessed job events (in
+-- jobqueue_journal and jobqueue_arrival). A queue is claimed while another worker runs its round.
 
 -- name: get_data_version
 -- Changes when another connection commits.
@@ -27,7 +32,8 @@ SELECT (
     ) AS next_round;
 
 -- fragment: queues_in(table)
--- Reads one index entry for each queue that has rows in the table.
+-- Defines in_TABLE, the distinct queues that have rows in the table. Unlike SELECT DISTINCT, the
+-- recursion is certain to read only one index entry for each queue.
 in_{table} (id) AS (
     SELECT min(queue) FROM jobqueue_{table}
     UNION ALL
@@ -38,11 +44,13 @@ in_{table} (id) AS (
 CASE WHEN {is_claimed(q)} THEN q.claimed_until - :now ELSE 0 END
 
 -- fragment: round_at
--- The expression of the index jobqueue_queue_round.
+-- When the queue needs a round: long ago if it has the flag QUEUE_HAS_RUNNABLE (1), and otherwise
+-- at its timer. This must be exactly the expression of the index jobqueue_queue_round.
 CASE WHEN flags & 1 THEN 1 ELSE wake_at END
 
 -- name: find_work
--- Returns the rows for jobq__sql_read_work.
+-- Finds all queues that have work within :ahead milliseconds, without visiting the idle ones. A row
+-- has the queue's name, the time until the work is due, and the time until the claim ends.
 -- params: now, ahead
 WITH RECURSIVE {queues_in(ready)}, {queues_in(rescued)}, {queues_in(journal)}, {queues_in(arrival)}
 SELECT q.name, 0, 0 FROM in_ready CROSS JOIN jobqueue_queue q USING (id)
