@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the keys, values and messages that the coordinator stores.
+ * Encodes and decodes the stored state of limits, schedules, batches and steps. An integer has
+ * eight big-endian bytes, and a byte string is preceded by its length. After an error a decoder
+ * only returns zeros, so callers check `failed` once, at the end.
+ *
+ * A record adds a trailer, called the seal, and may have an extension with the fields of a later
+ * version (see codec.h):
+ *
+ *     fields [| extension | its length] | version | checksum
  */
 #include "driver/codec.h"
 
@@ -156,29 +163,33 @@ void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
 /* Returns false if the record is absent or its seal is wrong. */
 static bool split_record(jobq_slice stored, jobq_slice *fields_out, jobq_slice *extension_out)
 {
-    const char *p = stored.p;
-    jobq__decoder in = jobq__decoder_of(stored);
-    size_t n, length;
+    const unsigned char *bytes = stored.p;
+    size_t end; /* of the part that has not been parsed; the record is read backwards */
+    int64_t extension_length;
     uint8_t version;
 
-    if (stored.n < JOBQ__SEAL_SIZE || !consume(&in, n = stored.n - JOBQ__SEAL_SIZE))
+    if (!bytes || stored.n < JOBQ__SEAL_SIZE)
         return false;
-    version = jobq__decode_byte(&in);
-    if ((version & ~HAS_EXTENSION) != JOBQ__RECORD_VERSION ||
-        jobq__decode_int(&in) != checksum_of(p, stored.n - INT_SIZE))
+    end = stored.n - JOBQ__SEAL_SIZE;
+    version = bytes[end];
+    if ((version & ~HAS_EXTENSION) != JOBQ__RECORD_VERSION)
         return false;
-    *fields_out = jobq__slice(p, n);
+    if (jobq__read_int_be(bytes + end + 1, INT_SIZE) != checksum_of(bytes, end + 1))
+        return false;
+
     *extension_out = jobq__slice(NULL, 0);
-    if (!(version & HAS_EXTENSION))
-        return true;
-    if (n < INT_SIZE)
-        return false;
-    n -= INT_SIZE;
-    in = jobq__decoder_of(jobq__slice(p + n, INT_SIZE));
-    length = (size_t)jobq__decode_int_in(&in, 0, (int64_t)n);
-    fields_out->n = n - length;
-    *extension_out = jobq__slice(p + n - length, length);
-    return !in.failed;
+    if (version & HAS_EXTENSION) {
+        if (end < INT_SIZE)
+            return false;
+        end -= INT_SIZE;
+        extension_length = jobq__read_int_be(bytes + end, INT_SIZE);
+        if (extension_length < 0 || extension_length > (int64_t)end)
+            return false;
+        end -= (size_t)extension_length;
+        *extension_out = jobq__slice(bytes + end, (size_t)extension_length);
+    }
+    *fields_out = jobq__slice(bytes, end);
+    return true;
 }
 
 jobq_slice jobq__record_extension(jobq_slice stored)

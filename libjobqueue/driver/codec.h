@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes the keys, values and messages that the coordinator stores. Each is a sequence of integers
- * and byte strings without field names. Integers have eight bytes and are big-endian, so that keys
- * which contain non-negative integers sort by them.
+ * The binary format in which the library stores the state of limits, schedules, batches and steps.
+ * Each key, value or message is a sequence of integers and byte strings without field names, so it
+ * must be decoded in the order in which it was encoded. Integers have eight bytes and are
+ * big-endian, so that keys which contain non-negative integers sort by them.
  *
- * A record is a value or message that ends with a seal: the format version (one byte) and a
- * checksum of everything before the checksum.
+ * A record is a value or message that ends with a trailer, its seal, which reveals damage:
  *
- * A later version can add fields to any record in an extension, which this version skips. The
- * extension and its length then precede the seal, and the version byte has its top bit set.
+ *     fields | version (1 byte) | checksum of all preceding bytes (8 bytes)
+ *
+ * A later version of the library can add fields in an extension, which this version skips:
+ *
+ *     fields | extension | its length (8 bytes) | version with the top bit set | checksum
  */
 #ifndef JOBQ_DRIVER_CODEC_H
 #define JOBQ_DRIVER_CODEC_H
 
 #include "driver/driver.h"
 
-/* The queue that holds the coordinator's store-wide index. The name starts with
- * JOBQ__INTERNAL_QUEUE_MARK. No application's queue has a comma. */
+/* The internal queue whose keys hold the data that belongs to the whole store. Its name starts with
+ * JOBQ__INTERNAL_QUEUE_MARK, and has a comma, which no application's queue has. */
 #define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
 
 void jobq__encode_int(jobq__buf *out, int64_t value);
@@ -44,7 +47,7 @@ int64_t jobq__decode_int(jobq__decoder *in);
 /* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
 int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
 jobq_slice jobq__decode_bytes(jobq__decoder *in);
-/* Reads bytes that must be absent, or the start of a range of the keys that begin with `kind`. */
+/* Reads the key at which a scan continues. Fails unless it is absent or begins with `kind`. */
 jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind);
 jobq_slice jobq__decode_rest(jobq__decoder *in); /* everything that has not been read */
 void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);

@@ -43,36 +43,36 @@ int jobq__error_wait_failed(const char *driver)
 
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
 {
-    const int64_t max = max_ms > FIRST_INTERVAL_MS ? max_ms : FIRST_INTERVAL_MS;
-    int64_t interval = *interval_ms < FIRST_INTERVAL_MS ? FIRST_INTERVAL_MS : *interval_ms;
+    const int64_t limit_ms = jobq__max(max_ms, FIRST_INTERVAL_MS);
+    const int64_t current_ms = jobq__min(jobq__max(*interval_ms, FIRST_INTERVAL_MS), limit_ms);
 
-    interval = interval < max ? interval : max;
-    *interval_ms = interval * 3 / 2 < max ? interval * 3 / 2 : max;
-    return interval;
+    *interval_ms = jobq__min(current_ms * 3 / 2, limit_ms);
+    return current_ms;
 }
 
-int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
-                      const char *fmt, ...)
+int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *check,
+                      const char *advice, const char *fmt, ...)
 {
-    jobq_finding_record *finding = jobq_batch_alloc(e->out, sizeof(*finding));
+    jobq_finding_record *finding = jobq_batch_alloc(report->out, sizeof(*finding));
     char text[1001];
     va_list args;
 
     if (!finding)
         return jobq__error_nomem();
+
     va_start(args, fmt);
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
     finding->severity = severity;
     finding->check = check;
-    finding->text = jobq_batch_copy(e->out, text, strlen(text) + 1).p;
+    finding->text = jobq_batch_copy(report->out, text, strlen(text) + 1).p;
     finding->advice = advice;
     if (!finding->text)
         return jobq__error_nomem();
-    if (e->last)
-        e->last->next = finding;
+    if (report->last)
+        report->last->next = finding;
     else
-        e->findings = finding;
-    e->last = finding;
+        report->findings = finding;
+    report->last = finding;
     return 0;
 }

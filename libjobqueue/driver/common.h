@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Error messages and polling helpers shared by all drivers.
+ * What all drivers share: retention limits, error messages, polling helpers and the list of the
+ * operations that each must define.
  */
 #ifndef JOBQ_DRIVER_COMMON_H
 #define JOBQ_DRIVER_COMMON_H
@@ -27,8 +28,8 @@ int jobq__error_wait_failed(const char *driver); /* JOBQ_EINTR or JOBQ_EIO, depe
 
 /* Appends a finding for `jobqueue doctor`, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
-int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
-                      const char *fmt, ...);
+int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *check,
+                      const char *advice, const char *fmt, ...);
 
 /* Returns the next polling interval, which grows from 10 ms to `max_ms`. *interval_ms is the
  * backoff state; set it to 0 to restart. */
@@ -44,21 +45,22 @@ static inline void jobq__keep_earliest(int64_t *earliest_ms, int64_t at_ms)
 /* An exchange is one store call that records the outcomes of finished jobs and the list of running
  * jobs, and reserves new jobs. The outcomes and the list must survive a power failure. A
  * reservation alone need not wait for the disk, because losing it only leaves the jobs ready. */
-static inline bool jobq__exchange_must_persist(const jobq_exchange *x)
+static inline bool jobq__exchange_must_persist(const jobq_exchange *exchange)
 {
-    return x->settle_count > 0 || x->running_count > 0;
+    return exchange->settle_count > 0 || exchange->running_count > 0;
 }
 
 /* Returns the exchange's list of running jobs as bytes. The pointer is NULL if the list is
  * empty. */
-static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
+static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
 {
-    return (jobq_slice){x->running_count ? x->running : NULL,
-                        x->running_count * sizeof(*x->running)};
+    return (jobq_slice){exchange->running_count ? exchange->running : NULL,
+                        exchange->running_count * sizeof(*exchange->running)};
 }
 
 /* The operations of jobq_driver that every driver defines as jobq__DRIVER_OPERATION, for example
- * jobq__redis_push. They are documented in interface.h. */
+ * jobq__redis_push. They are documented in interface.h. A driver passes one of the two macros below
+ * as X, to declare its functions and to fill its jobq_driver table. */
 #define JOBQ__OPERATION_LIST(X, driver)                                              \
     X(driver, schema, void *store)                                                   \
     X(driver, now, void *store, int64_t *now_ms_out)                                 \

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Paging cursors. A cursor is the sort key of a page's last job: three integers separated by dots.
- * Blocked jobs are listed by lane, so their cursors continue with a colon and the lane. That is in
- * hexadecimal digits, because users copy cursors and a lane may contain control characters.
+ * Parses and formats the cursors with which the SQL drivers list jobs page by page. A cursor is the
+ * sort key of a page's last job: its priority rank, time and sequence number, as in
+ * "19.1700000000000.42".
+ *
+ * Jobs that are blocked by a limit are sorted by group first, so their cursors end with a colon and
+ * the stored group name, as in "19.1700000000000.42:61636d65". That is in hexadecimal digits,
+ * because users copy cursors and the name may contain control characters.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
@@ -15,9 +19,11 @@
 #include "util/error.h"
 #include "util/str.h"
 
+enum { JOBQ__CURSOR_PARTS = 3 };
+
 typedef struct {
     bool set; /* false: start at the first job */
-    int64_t part[3];
+    int64_t part[JOBQ__CURSOR_PARTS];
 } jobq__cursor;
 
 static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
@@ -28,14 +34,17 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
     memset(out, 0, sizeof(*out));
     if (!p)
         return 0;
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < JOBQ__CURSOR_PARTS; i++) {
         const char *dot = memchr(p, '.', n);
-        size_t len = dot ? (size_t)(dot - p) : n;
+        const size_t length = dot ? (size_t)(dot - p) : n;
+        const bool needs_dot = i + 1 < JOBQ__CURSOR_PARTS;
 
-        if ((i < 2) != (dot != NULL) || !jobq__str_int(p, len, &out->part[i]))
+        if (needs_dot != (dot != NULL) || !jobq__str_int(p, length, &out->part[i]))
             return jobq__error_invalid_cursor();
-        p += len + 1;
-        n -= len + (dot != NULL);
+        if (dot) {
+            p = dot + 1;
+            n -= length + 1;
+        }
     }
     out->set = true;
     return 0;
@@ -60,22 +69,28 @@ static inline int jobq__cursor_read_group(const char *hex, size_t n, jobq_batch 
 }
 
 /* Decodes the cursor of a listing. Sets *group_out only if that continues after a blocked job. */
-static inline int jobq__cursor_read_with_group(const jobq_list_params *l, jobq__cursor *out,
+static inline int jobq__cursor_read_with_group(const jobq_list_params *list, jobq__cursor *out,
                                                jobq_slice *group_out)
 {
-    const char *text = l->after.p;
-    const char *colon = text && l->state == JOBQ_BLOCKED ? memchr(text, ':', l->after.n) : NULL;
-    const size_t key_length = colon ? (size_t)(colon - text) : l->after.n;
-    const int rc = jobq__cursor_read(jobq__slice(text, key_length), out);
+    const char *text = list->after.p, *colon;
+    size_t key_length;
+    int rc;
 
-    if (rc < 0 || !text || l->state != JOBQ_BLOCKED)
+    if (!text || list->state != JOBQ_BLOCKED)
+        return jobq__cursor_read(list->after, out);
+
+    colon = memchr(text, ':', list->after.n);
+    key_length = colon ? (size_t)(colon - text) : list->after.n;
+    rc = jobq__cursor_read(jobq__slice(text, key_length), out);
+    if (rc < 0)
         return rc;
     if (!colon)
         return jobq__error_invalid_cursor();
-    return jobq__cursor_read_group(colon + 1, l->after.n - key_length - 1, l->out, group_out);
+    return jobq__cursor_read_group(colon + 1, list->after.n - key_length - 1, list->out, group_out);
 }
 
-static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, jobq_slice *text_out)
+static inline int jobq__cursor_write(const int64_t part[JOBQ__CURSOR_PARTS], jobq_batch *out,
+                                     jobq_slice *text_out)
 {
     char text[80];
     int n = snprintf(text, sizeof(text), "%lld.%lld.%lld", (long long)part[0], (long long)part[1],
@@ -100,14 +115,14 @@ static inline int jobq__cursor_add_group(jobq_slice *cursor, jobq_slice group, j
 }
 
 /* Sets the cursor of the job that was just added to the listing. */
-static inline int jobq__cursor_set(const int64_t part[3], jobq_list_params *l)
+static inline int jobq__cursor_set(const int64_t part[JOBQ__CURSOR_PARTS], jobq_list_params *list)
 {
-    jobq_record *job = l->out->last;
-    int rc = jobq__cursor_write(part, l->out, &job->cursor);
+    jobq_record *job = list->out->last;
+    int rc = jobq__cursor_write(part, list->out, &job->cursor);
 
-    if (rc == 0 && l->state == JOBQ_BLOCKED && job->group.p)
-        rc = jobq__cursor_add_group(&job->cursor, job->group, l->out);
-    l->last = job->cursor;
+    if (rc == 0 && list->state == JOBQ_BLOCKED && job->group.p)
+        rc = jobq__cursor_add_group(&job->cursor, job->group, list->out);
+    list->last = job->cursor;
     return rc;
 }
 

@@ -50,52 +50,52 @@ int jobq__store_schema(jobq__store *store);
  * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 /* After a failed exchange, JOBQ__UNCONFIRMED is the result of each settlement that is not known to
- * be committed. x->settled is true if there is no such settlement. If the settlements meet a lock
- * (skip_locked), the running list is not sent, and x->running_count is set to 0. */
+ * be committed. `settled` is true if there is no such settlement. If the settlements meet a lock
+ * (skip_locked), the list of running jobs is not sent, and running_count is set to 0. */
 enum { JOBQ__UNCONFIRMED = 1 };
-int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
-int jobq__store_renew(jobq__store *store, jobq_renewal *r);
+int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange);
+int jobq__store_renew(jobq__store *store, jobq_renewal *params);
 int jobq__store_deregister(jobq__store *store, jobq_slice worker);
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out);
 int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 /* Live workers, and workers whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
-int jobq__store_wait(jobq__store *store, const jobq_wait *w);
-int jobq__store_watch(jobq__store *store, jobq_watch *w);
-int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
+int jobq__store_wait(jobq__store *store, const jobq_wait *params);
+int jobq__store_watch(jobq__store *store, jobq_watch *params);
+int jobq__store_maintain(jobq__store *store, jobq_maintenance *params);
 /* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 /* The same with `omits_large` (see JOBQ_LARGE_BYTES). */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__store_list(jobq__store *store, jobq_list_params *l);
+int jobq__store_list(jobq__store *store, jobq_list_params *params);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m); /* splits batches */
-int jobq__store_change_queue(jobq__store *store, jobq_queue_change *c);
-int jobq__store_control(jobq__store *store, jobq_control *c);
-int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params); /* splits batches */
+int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params);
+int jobq__store_control(jobq__store *store, jobq_control *params);
+int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params);
 /* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */
 int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n);
-int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
-int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
+int jobq__store_clear(jobq__store *store, jobq_clear_params *params);
+int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params);
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
-int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
-int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
-int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
+int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
+int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params);
+int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params);
 /* Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page); /* optional */
-int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
+int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params);
 /* Each job has an id, a name and a lane, which are followed by a NUL. */
-int jobq__store_peek(jobq__store *store, jobq_peek *p);
-int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
-int jobq__store_attachments(jobq__store *store, jobq_attachments *a);
-int jobq__store_restore(jobq__store *store, const jobq_restore *r);
+int jobq__store_peek(jobq__store *store, jobq_peek *peek);
+int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit);
+int jobq__store_attachments(jobq__store *store, jobq_attachments *params);
+int jobq__store_restore(jobq__store *store, const jobq_restore *params);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 int jobq__store_advance_time(jobq__store *store, int64_t ms);
 int jobq__store_label_writes(jobq__store *store, int64_t label);
@@ -139,9 +139,9 @@ static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
 
 /* Whether the exchange reports that maintenance is at least 100 ms late. Maintenance makes due jobs
  * ready, so the exchange may have missed a due job that should run before those it reserved. */
-static inline bool jobq__exchange_is_overdue(const jobq_exchange *x)
+static inline bool jobq__exchange_is_overdue(const jobq_exchange *exchange)
 {
-    return x->next_due_ms > 0 && x->now_ms - x->next_due_ms >= 100;
+    return exchange->next_due_ms > 0 && exchange->now_ms - exchange->next_due_ms >= 100;
 }
 
 /* Compares unsigned bytes, as the stores compare keys. Returns a value like that of memcmp. */

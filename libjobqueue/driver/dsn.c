@@ -43,7 +43,7 @@ static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
 /* The parts of a DSN before decoding. */
 typedef struct {
     const char *user, *password, *host, *path, *query;
-    size_t user_n, password_n, host_n, path_n;
+    size_t user_length, password_length, host_length, path_length;
 } dsn_parts;
 
 static void split_user(dsn_parts *parts, const char *p, size_t n)
@@ -51,16 +51,16 @@ static void split_user(dsn_parts *parts, const char *p, size_t n)
     const char *colon = memchr(p, ':', n);
 
     parts->user = p;
-    parts->user_n = colon ? (size_t)(colon - p) : n;
+    parts->user_length = colon ? (size_t)(colon - p) : n;
     if (colon) {
         parts->password = colon + 1;
-        parts->password_n = n - parts->user_n - 1;
+        parts->password_length = n - parts->user_length - 1;
     }
 }
 
-static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
+static void split(const char *dsn, size_t scheme_length, dsn_parts *parts)
 {
-    const char *rest = dsn + scheme_n + 1, *at;
+    const char *rest = dsn + scheme_length + 1, *at;
     size_t n = strcspn(rest, "?");
 
     *parts = (dsn_parts){.query = rest[n] == '?' ? rest + n + 1 : NULL};
@@ -68,22 +68,22 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
         rest += 2;
         n -= 2;
         parts->host = rest;
-        parts->host_n = strcspn(rest, "/?");
-        at = jobq__memrchr(parts->host, '@', parts->host_n);
+        parts->host_length = strcspn(rest, "/?");
+        at = jobq__memrchr(parts->host, '@', parts->host_length);
         if (at) {
             split_user(parts, rest, (size_t)(at - rest));
-            parts->host_n -= (size_t)(at + 1 - rest);
+            parts->host_length -= (size_t)(at + 1 - rest);
             parts->host = at + 1;
         }
-        n -= (size_t)(parts->host + parts->host_n - rest);
-        rest = parts->host + parts->host_n;
-        if (n > 0 && (parts->host_n > 0 || parts->user)) {
+        n -= (size_t)(parts->host + parts->host_length - rest);
+        rest = parts->host + parts->host_length;
+        if (n > 0 && (parts->host_length > 0 || parts->user)) {
             rest++; /* after an authority, the slash is only a separator */
             n--;
         }
     }
     parts->path = rest;
-    parts->path_n = n;
+    parts->path_length = n;
 }
 
 /* Parses an optional ":6379". Returns false if it is invalid. */
@@ -102,41 +102,48 @@ static bool read_port(const char *p, size_t n, int *port_out)
 /* Splits off the port and removes IPv6 brackets. A host list is left unchanged. */
 static bool split_port(dsn_parts *parts, int *port_out)
 {
-    const char *p = parts->host, *close, *colon;
-    size_t n = parts->host_n, host_n;
+    const char *host = parts->host, *end, *host_end, *port;
 
-    if (!p || n == 0 || memchr(p, ',', n))
+    if (!host || parts->host_length == 0 || memchr(host, ',', parts->host_length))
         return true;
-    close = p[0] == '[' ? memchr(p, ']', n) : NULL;
-    colon = p[0] == '[' ? close ? close + 1 : NULL : memchr(p, ':', n);
-    if (p[0] == '[' && !close)
-        return false;
-    host_n = colon ? (size_t)(colon - p) : n;
-    if (!read_port(p + host_n, n - host_n, port_out))
-        return false;
-    parts->host = close ? p + 1 : p;
-    parts->host_n = close ? host_n - 2 : host_n;
-    return true;
+
+    end = host + parts->host_length;
+    if (host[0] == '[') {
+        host_end = memchr(host, ']', parts->host_length);
+        if (!host_end)
+            return false;
+        host++;
+        port = host_end + 1;
+    } else {
+        const char *colon = memchr(host, ':', parts->host_length);
+
+        host_end = colon ? colon : end;
+        port = host_end;
+    }
+    parts->host = host;
+    parts->host_length = (size_t)(host_end - host);
+    return read_port(port, (size_t)(end - port), port_out);
 }
 
 static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena *arena,
                         jobq_driver_config *config)
 {
-    if (parts->user && !decode(arena, parts->user, parts->user_n, &config->user))
+    if (parts->user && !decode(arena, parts->user, parts->user_length, &config->user))
         return dsn_error(scheme, "has a malformed %XX in the user name");
-    if (parts->password && !decode(arena, parts->password, parts->password_n, &config->password))
+    if (parts->password &&
+        !decode(arena, parts->password, parts->password_length, &config->password))
         return dsn_error(scheme, "has a malformed %XX in the password");
-    if (parts->host && !decode(arena, parts->host, parts->host_n, &config->host))
+    if (parts->host && !decode(arena, parts->host, parts->host_length, &config->host))
         return dsn_error(scheme, "has a malformed %XX in the host");
-    if (!decode(arena, parts->path, parts->path_n, &config->path))
+    if (!decode(arena, parts->path, parts->path_length, &config->path))
         return dsn_error(scheme, "has a malformed %XX in the path");
     return 0;
 }
 
 typedef int (*option_fn)(void *user_data, const char *name, const char *value, size_t n);
 
-/* After a mistyped separator, the password is part of another option's value. Messages quote such
- * values, also those of the client libraries and servers. */
+/* Detects a mistyped separator, as in "?user=me;password=secret". The password is then part of
+ * another option's value, which our messages and those of the server could quote. */
 static bool hides_password(jobq_slice name, const char *value)
 {
     if (jobq__dsn_is_password_name(name.p, name.n))
@@ -195,6 +202,7 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
     }
     if (rc < 0)
         return rc;
+
     may_quote = !has_option_after_password(&options);
     rc = jobq__dsn_translate(config, &options);
     for (size_t i = 0; rc == 0 && option && i < options.count; i++)
@@ -229,23 +237,24 @@ static const char *copy_scheme(const char *dsn, size_t n, jobq__arena *arena)
 int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *config,
                     option_fn option, void *user_data)
 {
-    size_t scheme_n = jobq__dsn_scheme_length(dsn);
+    size_t scheme_length = jobq__dsn_scheme_length(dsn);
     jobq_driver_config parsed = {0};
     dsn_parts parts;
     int rc;
 
-    if (scheme_n == 0)
+    if (scheme_length == 0)
         return jobq__error_config("the DSN has no scheme (allowed: sqlite:FILE, "
                                   "sqlite:///PATH, memory:, SCHEME://HOST/...)");
-    split(dsn, scheme_n, &parts);
-    parsed.scheme = copy_scheme(dsn, scheme_n, arena);
+    split(dsn, scheme_length, &parts);
+    parsed.scheme = copy_scheme(dsn, scheme_length, arena);
     if (!parsed.scheme)
         return jobq__error_nomem();
-    if (parts.host_n > 0 && memchr(parts.path, '@', parts.path_n))
+    if (parts.host_length > 0 && memchr(parts.path, '@', parts.path_length))
         return misplaced_at_error(parsed.scheme);
-    rc = split_port(&parts, &parsed.port)
-             ? decode_parts(&parts, parsed.scheme, arena, &parsed)
-             : dsn_error(parsed.scheme, "has an invalid port (allowed: 1 to 65535)");
+    if (split_port(&parts, &parsed.port))
+        rc = decode_parts(&parts, parsed.scheme, arena, &parsed);
+    else
+        rc = dsn_error(parsed.scheme, "has an invalid port (allowed: 1 to 65535)");
     rc = rc ? rc : read_query(parts.query, &parsed, arena, option, user_data);
     if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
         return misplaced_at_error(parsed.scheme);

@@ -58,7 +58,7 @@ typedef struct {
 
 /* The first row that matches the store, the name and the value applies. */
 static const option_alias aliases[] = {
-    /* These configure the application's own client or pool. */
+    /* These configure the application's own client or pool, and are ignored. */
     {SQLITE | PGSQL | MYSQL, 0, "serverVersion charset collation encoding", NULL, NULL, NULL},
     {SQLITE, 0, "check_same_thread foreign_key_constraints", NULL, NULL, NULL},
     {PGSQL | MYSQL, 0, "pool pool_timeout connection_limit reconnect", NULL, NULL, NULL},
@@ -134,39 +134,48 @@ static const scheme_alias *find_scheme(const char *name)
 
     if (strstr(name, "+ssl") || strstr(name, "+tls") || strstr(name, "cipher"))
         return NULL; /* a suffix that asks for encryption must not be ignored */
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(schemes); i++)
-        if (schemes[i].store == REDIS
-                ? list_contains(schemes[i].names, name)
-                : jobq__str_list_contains(schemes[i].names, dialect, strcspn(dialect, "+")))
-            return &schemes[i];
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(schemes); i++) {
+        const scheme_alias *alias = &schemes[i];
+        /* In a Redis scheme the part after "+" is significant, as in redis+sentinel. */
+        const bool matches = alias->store == REDIS ? list_contains(alias->names, name)
+                                                   : jobq__str_list_contains(alias->names, dialect,
+                                                                             strcspn(dialect, "+"));
+
+        if (matches)
+            return alias;
+    }
     return NULL;
 }
 
-static int conflict_error(const translation *t, const char *option)
+static int conflict_error(const translation *state, const char *option)
 {
     return jobq__error_config("the %s DSN has contradictory settings for \"%s\"; remove one",
-                              t->config->scheme, option);
+                              state->config->scheme, option);
 }
 
-static int add_option(translation *t, const char *name, const char *value)
+static int add_option(translation *state, const char *name, const char *value)
 {
-    jobq__dsn_options *options = &t->options;
-    jobq_slice *credential = strcmp(name, "user") == 0       ? &t->config->user
-                             : strcmp(name, "password") == 0 ? &t->config->password
-                                                             : NULL;
+    jobq__dsn_options *options = &state->options;
+    const bool has_credentials = state->scheme->store & SERVER;
 
-    if (credential && (t->scheme->store & SERVER)) {
-        *credential = jobq__slice_text(value);
+    if (has_credentials && strcmp(name, "user") == 0) {
+        state->config->user = jobq__slice_text(value);
         return 0;
     }
+    if (has_credentials && strcmp(name, "password") == 0) {
+        state->config->password = jobq__slice_text(value);
+        return 0;
+    }
+
     for (size_t i = 0; i < options->count; i++)
         if (strcmp(options->items[i].name, name) == 0)
-            return strcmp(options->items[i].value, value) == 0 ? 0 : conflict_error(t, name);
+            return strcmp(options->items[i].value, value) == 0 ? 0 : conflict_error(state, name);
     options->items[options->count++] = (jobq_driver_option){name, value};
     return 0;
 }
 
-static int translate_option(translation *t, const char *name, const char *value)
+/* An option without an alias is kept. One whose name has aliases must have one of their values. */
+static int translate_option(translation *state, const char *name, const char *value)
 {
     char allowed[256] = "";
 
@@ -174,65 +183,67 @@ static int translate_option(translation *t, const char *name, const char *value)
          alias++) {
         const size_t used = strlen(allowed);
 
-        if (!(alias->stores & t->scheme->store) || !list_contains(alias->names, name))
+        if (!(alias->stores & state->scheme->store) || !list_contains(alias->names, name))
             continue;
         if (!alias->values || list_contains(alias->values, value)) {
-            t->tls |= alias->tls;
-            return alias->option ? add_option(t, alias->option, alias->value ? alias->value : value)
-                                 : 0;
+            state->tls |= alias->tls;
+            if (!alias->option)
+                return 0;
+            return add_option(state, alias->option, alias->value ? alias->value : value);
         }
         jobq__format(allowed + used, sizeof(allowed) - used, " %s", alias->values);
     }
     if (!allowed[0])
-        return add_option(t, name, value);
+        return add_option(state, name, value);
     return jobq__error_config("invalid value \"%.64s\" for option \"%s\" (allowed:%s)", value, name,
                               allowed);
 }
 
-static int apply_tls(translation *t)
+static int apply_tls(translation *state)
 {
-    const scheme_alias *scheme = t->scheme;
-    const bool required = (t->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
+    const scheme_alias *scheme = state->scheme;
+    const bool required = (state->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
     int rc = 0;
 
-    if (required && (t->tls & TLS_OFF))
-        return conflict_error(t, "tls");
+    if (required && (state->tls & TLS_OFF))
+        return conflict_error(state, "tls");
     if (scheme->store == MYSQL)
-        rc = add_option(t, "tls", required ? "on" : "off");
+        rc = add_option(state, "tls", required ? "on" : "off");
     else if (required && scheme->tls_scheme)
-        t->config->scheme = scheme->tls_scheme;
+        state->config->scheme = scheme->tls_scheme;
     else if (required)
         rc = jobq__error_config("the %s DSN cannot use TLS; use rediss://", scheme->scheme);
-    if (t->tls & TLS_VERIFY)
-        return rc ? rc : add_option(t, "verify", "true");
-    t->config->verify = !(t->tls & TLS_NO_VERIFY);
+    if (state->tls & TLS_VERIFY)
+        return rc ? rc : add_option(state, "verify", "true");
+    state->config->verify = !(state->tls & TLS_NO_VERIFY);
     return rc;
 }
 
 int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options)
 {
-    translation t = {.scheme = find_scheme(config->scheme), .config = config};
+    translation state = {.scheme = find_scheme(config->scheme), .config = config};
     const jobq_slice url_user = config->user;
     int rc = 0;
 
     config->verify = true;
-    if (!t.scheme)
+    if (!state.scheme)
         return 0;
+
     /* In Doctrine and SQLAlchemy, three slashes start a relative path and four an absolute one. */
-    if (t.scheme->store == SQLITE && strcmp(config->scheme, "sqlite") != 0 && config->host.p &&
+    if (state.scheme->store == SQLITE && strcmp(config->scheme, "sqlite") != 0 && config->host.p &&
         config->path.n > 0)
         config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
-    config->scheme = t.scheme->scheme;
+    config->scheme = state.scheme->scheme;
     for (size_t i = 0; i < options->count && rc == 0; i++)
-        rc = translate_option(&t, options->items[i].name, options->items[i].value);
+        rc = translate_option(&state, options->items[i].name, options->items[i].value);
     /* redis://SECRET@host, as in Symfony and redis-cli */
-    if (t.scheme->store == REDIS && url_user.n && !config->password.p) {
+    if (state.scheme->store == REDIS && url_user.n && !config->password.p) {
         config->password = url_user;
         if (config->user.p == url_user.p)
             config->user = jobq__slice("", 0);
     }
-    if (rc == 0 && t.tls)
-        rc = apply_tls(&t);
-    *options = t.options;
+    if (rc == 0 && state.tls)
+        rc = apply_tls(&state);
+    *options = state.options;
     return rc;
 }

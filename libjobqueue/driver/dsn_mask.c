@@ -2,6 +2,11 @@
  *
  * Masks the passwords in a DSN. The input may be malformed, typically because a password is not
  * percent-encoded, so this does not use the parser and masks too much when in doubt.
+ *
+ * Two passes mark the secret characters in an array of flags, one for parameters and one for the
+ * credentials before the host. Each run of marked characters then becomes "***":
+ *
+ *     mysql://app:s3cret@db/shop?sslpassword=abc  ->  mysql://app:***@db/shop?sslpassword=***
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/worker.h>
@@ -47,6 +52,7 @@ static void mark_parameters(const char *dsn, bool *is_secret)
         if (dsn[i] == '=' && is_secret_name(dsn + name_at, i - name_at)) {
             const bool in_query = name_at > 0 && strchr("?&", dsn[name_at - 1]);
 
+            /* In a URL, the text before the first separator is not a parameter's name. */
             if (name_at > 0 || !strstr(dsn, "://"))
                 memset(is_secret + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
         }
@@ -63,11 +69,13 @@ static const char *find_credentials_end(const char *start)
     const bool has_path = memchr(start, '/', before_query) != NULL;
     const char *end = jobq__memrchr(start, '@', before_query);
 
-    for (const char *p = start + before_query; *p; p += strcspn(p, "&")) {
-        const char *name = ++p, *at = jobq__memrchr(p, '@', strcspn(p, "&"));
-        const bool is_value = strncmp(name, "user=", 5) == 0 || strncmp(name, "password=", 9) == 0;
+    for (const char *p = start + before_query; *p; p += 1 + strcspn(p + 1, "&")) {
+        const char *parameter = p + 1;
+        const char *at = jobq__memrchr(parameter, '@', strcspn(parameter, "&"));
+        const bool is_credential = strncmp(parameter, "user=", strlen("user=")) == 0 ||
+                                   strncmp(parameter, "password=", strlen("password=")) == 0;
 
-        if (at && !(has_path && is_value))
+        if (at && !(has_path && is_credential))
             end = at;
     }
     return end;
@@ -75,17 +83,18 @@ static const char *find_credentials_end(const char *start)
 
 static void mark_credentials(const char *dsn, bool *is_secret)
 {
-    const size_t scheme_n = jobq__dsn_scheme_length(dsn);
-    const bool is_sql = jobq__str_icontains(dsn, scheme_n, "sql") ||
-                        jobq__str_icontains(dsn, scheme_n, "postg") ||
-                        jobq__str_icontains(dsn, scheme_n, "mariadb");
-    const char *start = dsn + scheme_n + (scheme_n > 0), *end, *colon;
+    const size_t scheme_length = jobq__dsn_scheme_length(dsn);
+    const bool is_sql = jobq__str_icontains(dsn, scheme_length, "sql") ||
+                        jobq__str_icontains(dsn, scheme_length, "postg") ||
+                        jobq__str_icontains(dsn, scheme_length, "mariadb");
+    const char *start = dsn + scheme_length + (scheme_length > 0), *end, *colon;
 
     if (strncmp(start, "//", 2) == 0)
         start += 2;
     end = find_credentials_end(start);
     if (!end)
         return;
+
     /* Credentials without a colon are a user name for SQL stores and a password for Redis. */
     colon = memchr(start, ':', is_sql ? (size_t)(end - start) : strcspn(start, "@"));
     if (colon)
@@ -130,6 +139,7 @@ void jobq__dsn_mask_within(char *text)
     jobq__arena_free(&arena);
 }
 
+/* Hides passwords from `ps`. The title consists of the arguments, each ended by a NUL. */
 void jobq_mask_process_title(void)
 {
     size_t size;

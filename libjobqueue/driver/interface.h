@@ -10,9 +10,18 @@
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
  * batch. A slice is "absent" if its pointer is NULL.
  *
- * To settle a job is to record the outcome of its delivery. To rescue a job is to take it back from
- * a worker whose lease has expired. A failure-hook job is an internal job that runs a dead job's
- * `failed` callback.
+ * Start with jobq_driver at the end of this file, which lists the operations. The other types are
+ * their parameters. They use these terms (see also doc/reference/glossary.md):
+ *
+ * - A delivery is one reservation of a job by a worker. To settle the job is to record the outcome.
+ * - To rescue a job is to take it back from a worker whose lease has expired.
+ * - A failure-hook job is an internal job that runs a dead job's `failed` callback.
+ * - The coordinator is the part of the library that applies limits, fires schedules and advances
+ *   flows (chains and batches). Each of its runs, a round, takes a queue's lock, the claim, and
+ *   processes the queue's journal, a log of job events.
+ * - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
+ * - Attachments are a job's key-value pairs, which hold its step results and signals.
+ * - A view is a queue handle that writes through the application's own database connection.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_H
 #define JOBQ_DRIVER_INTERFACE_H
@@ -964,29 +973,29 @@ typedef struct jobq_driver {
     void (*after_fork)(void *store); /* after fork: frees the handle without sending anything */
     int (*schema)(void *store);      /* creates or migrates the schema; safe to run concurrently */
     int (*push)(void *store, jobq_push *items, size_t n);
-    int (*exchange)(void *store, jobq_exchange *x);
-    int (*renew)(void *store, jobq_renewal *r);
+    int (*exchange)(void *store, jobq_exchange *params);
+    int (*renew)(void *store, jobq_renewal *params);
     /* Deregisters a worker. Its record is deleted only if it has no reserved jobs. */
     int (*deregister)(void *store, jobq_slice worker);
     /* Lists the id, queue and token of each job that the worker has reserved. */
     int (*list_reserved)(void *store, jobq_slice worker, jobq_batch *out);
     /* Lists the workers that are alive or still have reserved jobs (jobq_batch_add_worker). */
     int (*workers)(void *store, jobq_batch *out);
-    int (*wait)(void *store, const jobq_wait *w); /* JOBQ_WAIT_* or an error */
-    int (*watch)(void *store, jobq_watch *w);
-    int (*maintain)(void *store, jobq_maintenance *m);
+    int (*wait)(void *store, const jobq_wait *params); /* JOBQ_WAIT_* or an error */
+    int (*watch)(void *store, jobq_watch *params);
+    int (*maintain)(void *store, jobq_maintenance *params);
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, bool omits_large, jobq_batch *out);
-    int (*list)(void *store, jobq_list_params *l);
+    int (*list)(void *store, jobq_list_params *params);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
-    int (*queues)(void *store, jobq_batch *out);            /* sets only `queue`; sorted by name */
-    int (*update_jobs)(void *store, jobq_update_params *m); /* changes nothing on error */
-    int (*change_queue)(void *store, jobq_queue_change *c); /* may be JOBQ_EUNSUPPORTED */
-    int (*control)(void *store, jobq_control *c);
+    int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
+    int (*update_jobs)(void *store, jobq_update_params *params); /* changes nothing on error */
+    int (*change_queue)(void *store, jobq_queue_change *params); /* may be JOBQ_EUNSUPPORTED */
+    int (*control)(void *store, jobq_control *params);
     /* Takes 1 to max_batch distinct jobs, which differ only in id, keep_ms and failure_hook. */
     int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);
-    int (*clear)(void *store, jobq_clear_params *c);
-    int (*capacity)(void *store, jobq_capacity_params *l);
+    int (*clear)(void *store, jobq_clear_params *params);
+    int (*capacity)(void *store, jobq_capacity_params *params);
     /* The entries are distinct, and sorted by kind, queue, time and label. */
     int (*add_activity)(void *store, const jobq_activity *entries, size_t n);
     int (*read_activity)(void *store, jobq_activity_range *range);
@@ -998,17 +1007,18 @@ typedef struct jobq_driver {
      * entry is returned to two callers. The range's times are ignored. */
     int (*pop_activity)(void *store, jobq_activity_range *range);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
-    int (*diagnose)(void *store, jobq_diagnose_params *e);
-    int (*kv_read)(void *store, jobq_kv_read *r);
-    int (*peek)(void *store, jobq_peek *p); /* the outputs of the ranges are initially zero */
-    int (*kv_commit)(void *store, jobq_kv_commit *c);
-    int (*attachments)(void *store, jobq_attachments *a);
-    int (*restore)(void *store, const jobq_restore *r);
+    int (*diagnose)(void *store, jobq_diagnose_params *params);
+    int (*kv_read)(void *store, jobq_kv_read *params);
+    int (*peek)(void *store, jobq_peek *params); /* the outputs of the ranges are initially zero */
+    int (*kv_commit)(void *store, jobq_kv_commit *params);
+    int (*attachments)(void *store, jobq_attachments *params);
+    int (*restore)(void *store, const jobq_restore *params);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
-    int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
-    int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
+    int (*execute_fenced)(void *store,
+                          jobq_fenced_params *params);        /* JOBQ_FEATURE_USER_STATEMENT */
+    int (*tx_statement)(void *store, jobq_tx_params *params); /* JOBQ_FEATURE_TX_STATEMENT */
     const jobq_tx_dialect *tx_dialect; /* needs tx_statement; NULL if there can be no views */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);

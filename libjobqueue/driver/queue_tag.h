@@ -12,17 +12,22 @@
 
 #include "driver/driver.h"
 
+/* The id is a UUID, and the tag is the start of its last group of digits. */
 enum { JOBQ__TAGGED_ID_LENGTH = 36, JOBQ__TAG_OFFSET = 24, JOBQ__TAG_LENGTH = 4 };
 
 /* Writes the tag of `queue` without a terminating NUL. */
 static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__TAG_LENGTH])
 {
+    enum { MULTIPLIER = 257, LARGEST_16_BIT_PRIME = 65521 };
+    const unsigned char *name = queue.p;
     uint32_t hash = 0;
 
     for (size_t i = 0; i < queue.n; i++)
-        hash = (hash * 257 + ((const unsigned char *)queue.p)[i]) % 65521;
-    for (int i = JOBQ__TAG_LENGTH; i-- > 0; hash >>= 4)
-        out[i] = "0123456789abcdef"[hash & 15];
+        hash = (hash * MULTIPLIER + name[i]) % LARGEST_16_BIT_PRIME;
+    for (int i = JOBQ__TAG_LENGTH - 1; i >= 0; i--) {
+        out[i] = "0123456789abcdef"[hash % 16];
+        hash /= 16;
+    }
 }
 
 static inline bool jobq__id_has_queue_tag(jobq_slice id, jobq_slice queue)

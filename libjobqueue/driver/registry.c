@@ -43,7 +43,7 @@ static const char *const reasons[] = {
     [DISABLED] = "it was disabled with configure --without-...; it needs ",
 };
 
-#ifdef JOBQ_LEFT_OUT /* one bit per driver disabled with --without-NAME */
+#ifdef JOBQ_LEFT_OUT /* configure.ac sets one bit per driver disabled with --without-NAME */
 #define REASON(bit) (JOBQ_LEFT_OUT & (bit) ? DISABLED : NOT_FOUND)
 #else
 #define REASON(bit) UNSPECIFIED
@@ -66,6 +66,7 @@ const char *jobq_driver_name(size_t i)
     return i < JOBQ_ARRAY_LENGTH(drivers) && drivers[i] ? drivers[i]->name : NULL;
 }
 
+/* Enumerates the candidates for a "did you mean" suggestion. */
 static const char *scheme_at(void *user_data, size_t i)
 {
     static const char *const all[] = {

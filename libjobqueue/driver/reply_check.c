@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks the results of driver operations (see reply_check.h).
+ * Protects the library from a faulty server or damaged data. store_ops.c passes the results of
+ * driver operations (driver/interface.h) through these functions:
+ *
+ * - A "check" fails the call if the reply contradicts the request.
+ * - A "sanitize" function forces the fields of each record into their valid ranges, so that one
+ *   damaged job does not fail a call that also returns healthy ones.
  */
 #include "driver/reply_check.h"
 
@@ -78,31 +83,36 @@ int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
     return 0;
 }
 
-int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *a)
+int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply)
 {
-    if (a->result != 0)
-        return a->result == JOBQ_ELEASE || a->result == JOBQ_EEXISTS || a->result == JOBQ_ENOTFOUND
-                   ? 0
-                   : reply_error(driver, "it has an unknown result");
-    for (size_t i = 0; i < a->item_count; i++) {
-        const jobq_kv *item = &a->items[i];
+    if (reply->result == JOBQ_ELEASE || reply->result == JOBQ_EEXISTS ||
+        reply->result == JOBQ_ENOTFOUND)
+        return 0;
+    if (reply->result != 0)
+        return reply_error(driver, "it has an unknown result");
+    for (size_t i = 0; i < reply->item_count; i++) {
+        const jobq_kv *item = &reply->items[i];
 
         if (item->key.n == 0 || item->key.n > JOBQ_ATTACHMENT_KEY_MAX || !item->value.p)
             return reply_error(driver, "it has an attachment without a valid key or value");
-        if (i > 0 && jobq__slice_compare(a->items[i - 1].key, item->key) >= 0)
+        if (i > 0 && jobq__slice_compare(reply->items[i - 1].key, item->key) >= 0)
             return reply_error(driver, "its attachments are not sorted by key");
     }
-    return jobq__reply_check_clock(driver, a->now_ms);
+    return jobq__reply_check_clock(driver, reply->now_ms);
 }
 
 /* ---- sanitizing ------------------------------------------------------------------------------ */
 
-enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255, ADMISSION_FLAGS = 31 };
+enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255 };
+enum { ADMISSION_FLAGS = 2 * JOBQ_ADMISSION_WATCHED - 1 }; /* all bits up to the highest flag */
 #define LAST_TIME_MS INT64_C(253402128000000) /* 9999-12-30, which is valid in every time zone */
 
 static void clamp(int64_t *value, int64_t min, int64_t max)
 {
-    *value = *value < min ? min : *value > max ? max : *value;
+    if (*value < min)
+        *value = min;
+    else if (*value > max)
+        *value = max;
 }
 
 static void sanitize_count(int64_t *count)
@@ -127,10 +137,13 @@ static bool sanitize_text(jobq_batch *batch, jobq_slice *text, size_t max)
     if (!copy)
         return false;
     memcpy(copy, text->p, n);
-    for (size_t i = 0, step; i < n; i += step ? step : 1) {
-        step = copy[i] ? jobq__utf8_step(copy + i, n - i) : 0;
-        if (step == 0)
-            copy[i] = '?';
+    for (size_t i = 0; i < n;) {
+        const size_t character_length = copy[i] ? jobq__utf8_step(copy + i, n - i) : 0;
+
+        if (character_length == 0)
+            copy[i++] = '?';
+        else
+            i += character_length;
     }
     *text = jobq__slice(copy, n);
     return true;
@@ -151,12 +164,19 @@ static void truncate_bytes(jobq_slice *bytes, size_t max)
 
 static void sanitize_job_numbers(jobq_record *job)
 {
-    jobq_counters *c = &job->counters;
-    int64_t *const counts[] = {&c->deliveries, &c->failures, &c->crashes,    &c->releases,
-                               &c->stalls,     &c->snoozes,  &c->suspensions};
-    int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
-                              &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms,
-                              &c->snoozed_since_ms, &c->snoozed_for_ms,      &job->dedup_ms};
+    jobq_counters *counters = &job->counters;
+    int64_t *const counts[] = {&counters->deliveries, &counters->failures, &counters->crashes,
+                               &counters->releases,   &counters->stalls,   &counters->snoozes,
+                               &counters->suspensions};
+    int64_t *const times[] = {&job->enqueued_at_ms,
+                              &job->deadline_base_ms,
+                              &job->available_at_ms,
+                              &job->died_at_ms,
+                              &job->reserved_until_ms,
+                              &job->keep_until_ms,
+                              &counters->snoozed_since_ms,
+                              &counters->snoozed_for_ms,
+                              &job->dedup_ms};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++)
         sanitize_count(counts[i]);
@@ -211,20 +231,20 @@ int jobq__reply_sanitize_peek(jobq_peek *peek)
 
 int jobq__reply_sanitize_workers(jobq_batch *batch)
 {
-    for (jobq_worker_record *w = batch->first_worker; w; w = w->next) {
-        sanitize_count(&w->processes);
-        sanitize_count(&w->lease_ms);
-        sanitize_count(&w->running);
-        sanitize_count(&w->reserved);
-        jobq__reply_sanitize_time(&w->started_at_ms);
-        jobq__reply_sanitize_time(&w->lease_expires_at_ms);
-        if (!sanitize_name(batch, &w->id, ID_MAX_BYTES) ||
-            !sanitize_text(batch, &w->host, SIZE_MAX) ||
-            !sanitize_text(batch, &w->queues, SIZE_MAX) ||
-            !sanitize_text(batch, &w->handlers, SIZE_MAX) ||
-            !sanitize_text(batch, &w->label, SIZE_MAX) ||
-            !sanitize_text(batch, &w->status, SIZE_MAX) ||
-            !sanitize_text(batch, &w->schedules, SIZE_MAX))
+    for (jobq_worker_record *worker = batch->first_worker; worker; worker = worker->next) {
+        sanitize_count(&worker->processes);
+        sanitize_count(&worker->lease_ms);
+        sanitize_count(&worker->running);
+        sanitize_count(&worker->reserved);
+        jobq__reply_sanitize_time(&worker->started_at_ms);
+        jobq__reply_sanitize_time(&worker->lease_expires_at_ms);
+        if (!sanitize_name(batch, &worker->id, ID_MAX_BYTES) ||
+            !sanitize_text(batch, &worker->host, SIZE_MAX) ||
+            !sanitize_text(batch, &worker->queues, SIZE_MAX) ||
+            !sanitize_text(batch, &worker->handlers, SIZE_MAX) ||
+            !sanitize_text(batch, &worker->label, SIZE_MAX) ||
+            !sanitize_text(batch, &worker->status, SIZE_MAX) ||
+            !sanitize_text(batch, &worker->schedules, SIZE_MAX))
             return jobq__error_nomem();
     }
     return 0;

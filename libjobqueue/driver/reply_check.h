@@ -19,7 +19,7 @@ int jobq__reply_check_clock(const jobq_driver *driver, int64_t now_ms);
 int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, size_t n);
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read);
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek);
-int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *a);
+int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply);
 
 /* `job` and those that follow it are in `batch`. `state` replaces an invalid state. */
 int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state);

@@ -33,6 +33,7 @@ int jobq__schema_classify(jobq__schema schema, const char *driver, const char *l
         return schema.version < JOBQ__SCHEMA_VERSION ? JOBQ__SCHEMA_OUTDATED : JOBQ__SCHEMA_CURRENT;
     if (needed <= JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_NEWER;
+
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 " is newer than this library's %d and needs at least "
              "%" PRId64 ": update the library",

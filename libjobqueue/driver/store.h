@@ -20,14 +20,21 @@ struct jobq__store {
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* this handle has checked the schema */
     bool is_default;         /* neither the caller nor the environment gave a DSN */
-    bool is_view;            /* only `driver` and `handle` are set (core/client/view.c) */
-    jobq_database database;  /* as views last saw it; outlives the connection */
+
+    /* A view writes through the application's own database connection (core/client/view.c). Only
+     * its `driver` and `handle` are set. */
+    bool is_view;
+    jobq_database database; /* lets views check that they use this database; outlives `handle` */
+
+    /* For keeping the connection open between web requests (core/client/persistent.c). */
     struct {
         jobq_slice key;        /* NULL pointer: the store must not be cached */
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
         int64_t idle_since_ms; /* monotonic time of caching; 0 once it is used again */
     } cache;
-    struct { /* see jobq_queue_attach */
+
+    /* A caller's data that lives as long as this store; see jobq_queue_attach. */
+    struct {
         void *data;
         void (*destroy)(void *data);
     } attachment;

@@ -24,6 +24,7 @@
 
 enum { CONNECTION_NAME_MAX = 64 };
 
+/* How to read environment variables, and whether this is a web server. A binding can replace it. */
 static jobq_environment host = {.get_variable = getenv};
 
 void jobq_environment_set(jobq_environment environment)
@@ -45,8 +46,15 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     size_t used = strlen(variable);
     const char *value;
 
-    for (const char *c = name; *c; c++)
-        variable[used++] = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c == '-' ? '_' : *c);
+    for (const char *c = name; *c; c++) {
+        if (*c >= 'a' && *c <= 'z')
+            variable[used++] = (char)(*c - 'a' + 'A');
+        else if (*c == '-')
+            variable[used++] = '_';
+        else
+            variable[used++] = *c;
+    }
+
     variable[used] = '\0';
     value = host.get_variable(variable);
     if (!value || !*value)
@@ -198,7 +206,7 @@ static int apply_option(void *user_data, const char *name, const char *value, si
 /* Options in `conf` override those in the query string. */
 static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *merged)
 {
-    struct query query = {store, merged, NULL, 0};
+    struct query query = {.store = store, .conf = merged};
     int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, apply_option, &query);
 
     store->config.extra = query.extra;
@@ -222,23 +230,24 @@ static int check_options(const jobq_driver *driver, const jobq_conf *conf)
     return 0;
 }
 
+/* Copies the connection's options into the driver's configuration. */
 static int read_conf(jobq__store *store, const jobq_conf *conf)
 {
     jobq_driver_config *config = &store->config;
-    const jobq__settings *s = &conf->s;
+    const jobq__settings *settings = &conf->s;
 
-    config->migrate = s->migrate;
+    config->migrate = settings->migrate;
     /* An option such as ssl-mode=REQUIRED turns off certificate verification, unless `ca` or
      * `verify` is also set. */
-    if (s->ca || jobq__conf_is_set(conf, verify))
-        config->verify = s->verify;
+    if (settings->ca || jobq__conf_is_set(conf, verify))
+        config->verify = settings->verify;
     config->verify_explicit = jobq__conf_is_set(conf, verify);
-    config->listen = s->listen;
-    config->read_timeout_ms = s->read_timeout_ms;
-    config->connect_timeout_ms = s->connect_timeout_ms;
+    config->listen = settings->listen;
+    config->read_timeout_ms = settings->read_timeout_ms;
+    config->connect_timeout_ms = settings->connect_timeout_ms;
     for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++) {
         const char *const *from =
-            (const void *)((const char *)s + driver_options[i].setting_offset);
+            (const void *)((const char *)settings + driver_options[i].setting_offset);
         const char **to = (void *)((char *)config + driver_options[i].config_offset);
 
         if (driver_options[i].config_offset == 0)
@@ -280,10 +289,12 @@ static int resolve_file(jobq__store *store)
     }
     if (!getcwd(cwd, sizeof(cwd)))
         return file_dsn_error(driver, "cannot determine the working directory");
+
     n = strlen(cwd) + sizeof("/") + config->path.n;
     store->file = full = jobq__arena_alloc(&store->arena, n);
     if (!full)
         return jobq__error_nomem();
+
     snprintf(full, n, "%s/%s", cwd, (const char *)config->path.p);
     config->path = jobq__slice_text(full);
     if (host.is_web_server && jobq__store_file_is_missing(store))
@@ -314,14 +325,17 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
 
     if (rc < 0)
         return rc;
+
     store->dsn = copy_string(store, resolved_dsn);
     store->masked_dsn = jobq__dsn_mask(resolved_dsn, &store->arena);
     if (!store->dsn)
         return jobq__error_nomem();
+
     /* Check the scheme before the options, so that a missing driver is reported first. */
     rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, /* option */ NULL, NULL);
     if (rc < 0)
         return rc;
+
     store->driver = jobq__driver_find(store->config.scheme, strlen(store->config.scheme));
     if (!store->driver)
         return jobq__error_code();
@@ -336,9 +350,12 @@ int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
     jobq__store *store = jobq__zalloc(sizeof(*store));
     jobq_conf *merged = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq_conf *defaults = conf ? NULL : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    int rc = store && merged && (conf || defaults)
-                 ? init_store(store, dsn, conf ? conf : defaults, merged)
-                 : jobq__error_nomem();
+    int rc;
+
+    if (store && merged && (conf || defaults))
+        rc = init_store(store, dsn, conf ? conf : defaults, merged);
+    else
+        rc = jobq__error_nomem();
 
     jobq_conf_free(merged);
     jobq_conf_free(defaults);

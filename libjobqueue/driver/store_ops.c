@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations of the store layer. Each validates its arguments, connects if necessary and calls
- * the driver. reply_check.c validates the results.
+ * The store layer, through which the rest of the library calls a driver. Each function validates
+ * its arguments, connects if necessary, and calls the operation of the same name in interface.h,
+ * which documents it. reply_check.c validates the results.
  *
- * A cached connection is one that was kept open between web requests.
+ * A cached connection is one that was kept open between web requests. A view is a handle that
+ * writes through the application's own database connection, and so never connects.
  */
 #include "driver/driver.h"
 
@@ -100,6 +102,7 @@ static int open_handle(jobq__store *store)
         validate_cached(store);
     if (jobq__store_is_open(store))
         return 0;
+
     jobq__store_disconnect(store);
     /* Nobody chose this file, so its jobs could otherwise go unnoticed. */
     if (store->is_default && store->config.migrate && jobq__store_file_is_missing(store))
@@ -169,12 +172,12 @@ int jobq__store_schema(jobq__store *store)
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-static int check_length(const char *field, jobq_slice s, size_t min, size_t max)
+static int check_length(const char *field, jobq_slice value, size_t min, size_t max)
 {
-    if ((s.p || min == 0) && s.n >= min && s.n <= max)
+    if ((value.p || min == 0) && value.n >= min && value.n <= max)
         return 0;
-    return jobq__error_invalid(field, "the %s has %zu byte%s (allowed: %zu to %zu)", field, s.n,
-                               jobq__plural((int64_t)s.n), min, max);
+    return jobq__error_invalid(field, "the %s has %zu byte%s (allowed: %zu to %zu)", field, value.n,
+                               jobq__plural((int64_t)value.n), min, max);
 }
 
 /* Rejects a feature that the store does not support, rather than ignoring it. */
@@ -234,7 +237,8 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
 
         rc = check_write(store, store->driver->push(store->handle, items + done, part));
         rc = rc ? rc : jobq__reply_check_pushes(store->driver, items + done, part);
-        done += rc == 0 ? part : 0;
+        if (rc == 0)
+            done += part;
     }
     for (; done < n; done++)
         items[done].result = rc;
@@ -264,12 +268,16 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-static void sanitize_due_times(jobq_exchange *x)
+/* An exchange stores the outcomes of a worker's finished jobs (its settlements) and reserves new
+ * jobs. It is normally one call of the driver. It is split into parts if it exceeds the driver's
+ * batch size, or so that one locked or rejected settlement does not hold up the others. */
+
+static void sanitize_due_times(jobq_exchange *exchange)
 {
-    jobq__reply_sanitize_time(&x->next_due_ms);
-    for (size_t i = 0; x->status && i < x->queue_count; i++) {
-        jobq__reply_sanitize_time(&x->status[i].due_at_ms);
-        jobq__reply_sanitize_time(&x->status[i].claimed_until_ms);
+    jobq__reply_sanitize_time(&exchange->next_due_ms);
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++) {
+        jobq__reply_sanitize_time(&exchange->status[i].due_at_ms);
+        jobq__reply_sanitize_time(&exchange->status[i].claimed_until_ms);
     }
 }
 
@@ -281,35 +289,38 @@ static const jobq_record *last_job(const jobq_batch *batch)
 /* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs is
  * sent only with the last settlement. It omits the finished jobs, which must stay listed as running
  * until their outcomes are stored. */
-static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
-                         size_t want)
+static int exchange_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
+                         size_t n, size_t want)
 {
-    const bool is_last = n == 0 || settle + n == x->settle + x->settle_count;
-    const jobq_record *last = last_job(x->out);
-    jobq_exchange part = *x;
+    const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
+    const jobq_record *last = last_job(exchange->out);
+    jobq_exchange part = *exchange;
     int rc;
 
     part.settle = settle;
     part.settle_count = n;
     part.want = want;
-    part.queue_count = want || (is_last && x->status) ? x->queue_count : 0;
-    if (x->status)
-        memset(x->status, 0, x->queue_count * sizeof(*x->status));
-    part.running_count = is_last ? x->running_count : 0;
+    part.queue_count = want || (is_last && exchange->status) ? exchange->queue_count : 0;
+    if (exchange->status)
+        memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
+    part.running_count = is_last ? exchange->running_count : 0;
     part.exhausted = part.skipped_locked = part.running_stored = part.found_lock = false;
+
     rc = store->driver->exchange(store->handle, &part);
-    rc = n > 0 ? check_write(store, rc) : rc;
+    if (n > 0)
+        rc = check_write(store, rc);
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
-    rc = sanitize_new_jobs(rc, x->out, last, JOBQ_RESERVED);
+    rc = sanitize_new_jobs(rc, exchange->out, last, JOBQ_RESERVED);
     sanitize_due_times(&part);
-    x->running_stored = rc == 0 && part.running_stored;
-    x->now_ms = part.now_ms;
-    x->next_due_ms = part.next_due_ms;
-    x->control_version = part.control_version;
-    x->settled = part.settled;
-    x->found_lock = part.found_lock;
-    x->exhausted = part.exhausted;
-    x->skipped_locked = part.skipped_locked;
+
+    exchange->running_stored = rc == 0 && part.running_stored;
+    exchange->now_ms = part.now_ms;
+    exchange->next_due_ms = part.next_due_ms;
+    exchange->control_version = part.control_version;
+    exchange->settled = part.settled;
+    exchange->found_lock = part.found_lock;
+    exchange->exhausted = part.exhausted;
+    exchange->skipped_locked = part.skipped_locked;
     for (size_t i = 0; rc < 0 && !part.settled && i < n; i++)
         settle[i].result = JOBQ__UNCONFIRMED;
     return rc;
@@ -317,45 +328,50 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
 
 /* Executes one settlement. If the store rejects it, retries without the error and the history
  * entry, which are the likely cause. */
-static int settle_single(jobq__store *store, jobq_exchange *x, jobq_settlement *settlement)
+static int settle_single(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settlement)
 {
     jobq_settlement stripped = *settlement;
-    int rc = exchange_part(store, x, settlement, 1, /* want */ 0);
+    int rc = exchange_part(store, exchange, settlement, 1, /* want */ 0);
 
     if (rc != JOBQ_EINVAL)
         return rc;
     memset(&stripped.error, 0, sizeof(stripped.error));
     memset(&stripped.history, 0, sizeof(stripped.history));
-    rc = exchange_part(store, x, &stripped, 1, /* want */ 0);
+    rc = exchange_part(store, exchange, &stripped, 1, /* want */ 0);
     settlement->result = rc == JOBQ_EINVAL ? JOBQ_EINVAL : stripped.result;
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-/* After a lock, the settlements are halved until the locked ones stand alone. */
-static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
-                       size_t want)
+/* Like exchange_part, but isolates the settlements that cannot be stored. If another transaction
+ * has locked a job, the list is halved until that job stands alone. If the store rejects a value,
+ * the settlements are sent one by one. */
+static int settle_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
+                       size_t n, size_t want)
 {
-    const bool is_last = n == 0 || settle + n == x->settle + x->settle_count;
-    int rc = exchange_part(store, x, settle, n, want);
+    const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
+    int rc = exchange_part(store, exchange, settle, n, want);
 
-    if (x->found_lock) {
+    if (exchange->found_lock) {
         jobq__error_clear();
-        x->running_count = 0; /* the list omits the locked jobs, which must stay in it */
+        exchange->running_count = 0; /* the list omits the locked jobs, which must stay in it */
         if (n == 1) {
             settle->result = JOBQ_EBUSY;
-            return is_last ? exchange_part(store, x, NULL, 0, want) : 0;
+            return is_last ? exchange_part(store, exchange, NULL, 0, want) : 0;
         }
-        rc = settle_part(store, x, settle, n / 2, /* want */ 0);
-        return rc ? rc : settle_part(store, x, settle + n / 2, n - n / 2, want);
+        rc = settle_part(store, exchange, settle, n / 2, /* want */ 0);
+        return rc ? rc : settle_part(store, exchange, settle + n / 2, n - n / 2, want);
     }
     if (rc != JOBQ_EINVAL || n == 0)
         return rc;
-    for (size_t i = 0; i < n; i++)
-        if ((rc = settle_single(store, x, &settle[i])) != 0)
+
+    for (size_t i = 0; i < n; i++) {
+        rc = settle_single(store, exchange, &settle[i]);
+        if (rc != 0)
             return rc;
+    }
     jobq__error_clear(); /* rejections are reported per settlement */
-    if ((want || x->running_count || x->status) && is_last)
-        rc = exchange_part(store, x, NULL, 0, want);
+    if ((want || exchange->running_count || exchange->status) && is_last)
+        rc = exchange_part(store, exchange, NULL, 0, want);
     return rc;
 }
 
@@ -369,32 +385,35 @@ static int check_lease(jobq_slice worker, int64_t lease_ms)
                            (long long)lease_ms);
 }
 
-static bool all_have_results(const jobq_exchange *x)
+static bool all_have_results(const jobq_exchange *exchange)
 {
-    for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].result == JOBQ__UNCONFIRMED)
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        if (exchange->settle[i].result == JOBQ__UNCONFIRMED)
             return false;
     return true;
 }
 
-int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
+int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange)
 {
-    size_t max = store->driver->max_batch, done = 0, left, want;
-    int rc = check_lease(x->worker, x->lease_ms);
+    size_t max = store->driver->max_batch, done = 0, left, want = 0;
+    int rc = check_lease(exchange->worker, exchange->lease_ms);
 
-    for (size_t i = 0; i < x->queue_count && rc == 0; i++)
-        rc = check_queue(x->queues[i]);
-    for (size_t i = 0; i < x->settle_count; i++)
-        x->settle[i].result = JOBQ__UNCONFIRMED;
+    for (size_t i = 0; i < exchange->queue_count && rc == 0; i++)
+        rc = check_queue(exchange->queues[i]);
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        exchange->settle[i].result = JOBQ__UNCONFIRMED;
     if (rc == 0)
         rc = ensure_ready(store);
-    for (; rc == 0 && x->settle_count - done > max; done += max)
-        rc = settle_part(store, x, x->settle + done, max, /* want */ 0);
-    left = x->settle_count - done;
-    want = x->queue_count == 0 || left >= max ? 0 : x->want < max - left ? x->want : max - left;
+    for (; rc == 0 && exchange->settle_count - done > max; done += max)
+        rc = settle_part(store, exchange, exchange->settle + done, max, /* want */ 0);
+
+    /* The last part also reserves as many jobs as still fit into the batch. */
+    left = exchange->settle_count - done;
+    if (exchange->queue_count > 0 && left < max)
+        want = exchange->want < max - left ? exchange->want : max - left;
     if (rc == 0)
-        rc = settle_part(store, x, left ? x->settle + done : NULL, left, want);
-    x->settled = rc == 0 || all_have_results(x);
+        rc = settle_part(store, exchange, left ? exchange->settle + done : NULL, left, want);
+    exchange->settled = rc == 0 || all_have_results(exchange);
     return rc;
 }
 
@@ -417,70 +436,71 @@ static int check_keys(const jobq_kv *items, size_t count)
     return rc;
 }
 
-int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
+int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
-    int rc = check_length("queue", r->queue, 1, QUEUE_MAX_BYTES);
+    int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
 
-    rc = rc ? rc : check_keys(r->keys, r->key_count);
-    rc = rc ? rc : check_count("ranges", r->range_count, JOBQ_KV_MAX_RANGES);
-    if (rc == 0 && r->claim) {
-        rc = check_count("journal entries", r->max_entries, JOBQ_KV_MAX_ITEMS);
-        rc = rc ? rc : check_count("arrivals", r->max_arrivals, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_keys(params->keys, params->key_count);
+    rc = rc ? rc : check_count("ranges", params->range_count, JOBQ_KV_MAX_RANGES);
+    if (rc == 0 && params->claim) {
+        rc = check_count("journal entries", params->max_entries, JOBQ_KV_MAX_ITEMS);
+        rc = rc ? rc : check_count("arrivals", params->max_arrivals, JOBQ_KV_MAX_ITEMS);
     }
-    for (size_t i = 0; i < r->range_count && rc == 0; i++)
-        rc = check_count("keys in a range", r->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
-    rc = rc ? rc : CALL_DRIVER(store, kv_read, r);
-    rc = rc ? rc : jobq__reply_check_kv_read(store->driver, r);
-    if (rc == 0 && !r->busy)
-        jobq__reply_sanitize_journal(r);
+
+    for (size_t i = 0; i < params->range_count && rc == 0; i++)
+        rc = check_count("keys in a range", params->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : CALL_DRIVER(store, kv_read, params);
+    rc = rc ? rc : jobq__reply_check_kv_read(store->driver, params);
+    if (rc == 0 && !params->busy)
+        jobq__reply_sanitize_journal(params);
     return rc;
 }
 
-int jobq__store_peek(jobq__store *store, jobq_peek *p)
+int jobq__store_peek(jobq__store *store, jobq_peek *peek)
 {
-    int rc = check_length("queue", p->queue, 1, QUEUE_MAX_BYTES);
+    int rc = check_length("queue", peek->queue, 1, QUEUE_MAX_BYTES);
 
-    rc = rc ? rc : check_count("ranges", p->range_count, JOBQ_KV_MAX_ITEMS);
-    for (size_t i = 0; i < p->range_count && rc == 0; i++) {
-        jobq_peek_range *range = &p->ranges[i];
+    rc = rc ? rc : check_count("ranges", peek->range_count, JOBQ_KV_MAX_ITEMS);
+    for (size_t i = 0; i < peek->range_count && rc == 0; i++) {
+        jobq_peek_range *range = &peek->ranges[i];
 
         range->jobs = NULL;
         range->count = 0;
         rc = check_count("jobs in a range", range->limit, JOBQ_KV_MAX_ITEMS);
-        if (rc == 0 && (range->lane.p || p->range_count > 1))
+        if (rc == 0 && (range->lane.p || peek->range_count > 1))
             rc = check_length("lane", range->lane, 1, JOBQ_LANE_MAX);
     }
-    if (rc || p->range_count == 0)
+    if (rc || peek->range_count == 0)
         return rc;
-    rc = CALL_DRIVER(store, peek, p);
-    rc = rc ? rc : jobq__reply_check_peek(store->driver, p);
-    return rc ? rc : jobq__reply_sanitize_peek(p);
+    rc = CALL_DRIVER(store, peek, peek);
+    rc = rc ? rc : jobq__reply_check_peek(store->driver, peek);
+    return rc ? rc : jobq__reply_sanitize_peek(peek);
 }
 
-static int check_moves(const jobq_kv_commit *c)
+static int check_moves(const jobq_kv_commit *commit)
 {
-    int rc = check_count("moves", c->move_count, c->claim ? JOBQ_KV_MAX_KEYS : 0);
+    int rc = check_count("moves", commit->move_count, commit->claim ? JOBQ_KV_MAX_KEYS : 0);
 
-    for (size_t i = 0; i < c->move_count && rc == 0; i++)
-        rc = check_length("lane", c->moves[i].lane, 1, JOBQ_LANE_MAX);
+    for (size_t i = 0; i < commit->move_count && rc == 0; i++)
+        rc = check_length("lane", commit->moves[i].lane, 1, JOBQ_LANE_MAX);
     return rc;
 }
 
-int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
+int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit)
 {
     size_t admitted = 0;
-    int rc = check_length("queue", c->queue, 1, QUEUE_MAX_BYTES);
+    int rc = check_length("queue", commit->queue, 1, QUEUE_MAX_BYTES);
 
-    for (size_t i = 0; i < c->admission_count; i++)
-        admitted += (size_t)c->admissions[i].count;
-    rc = rc ? rc : check_keys(c->writes, c->write_count);
-    rc = rc ? rc : check_count("messages", c->message_count, JOBQ_KV_MAX_ITEMS);
-    rc = rc ? rc : check_count("pushes", c->push_count, JOBQ_KV_MAX_ITEMS);
-    rc = rc ? rc : check_moves(c);
+    for (size_t i = 0; i < commit->admission_count; i++)
+        admitted += (size_t)commit->admissions[i].count;
+    rc = rc ? rc : check_keys(commit->writes, commit->write_count);
+    rc = rc ? rc : check_count("messages", commit->message_count, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_count("pushes", commit->push_count, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_moves(commit);
     rc = rc ? rc : check_count("admitted jobs", admitted, JOBQ_KV_MAX_ITEMS);
-    for (size_t i = 0; i < c->push_count && rc == 0; i++)
-        rc = check_push(store->driver, &c->pushes[i]);
-    return rc ? rc : check_write(store, CALL_DRIVER(store, kv_commit, c));
+    for (size_t i = 0; i < commit->push_count && rc == 0; i++)
+        rc = check_push(store->driver, &commit->pushes[i]);
+    return rc ? rc : check_write(store, CALL_DRIVER(store, kv_commit, commit));
 }
 
 /* ---- attachments ----------------------------------------------------------------------------- */
@@ -502,36 +522,37 @@ static int check_attachment_writes(const jobq_driver *driver, const jobq_kv *wri
     return rc;
 }
 
-int jobq__store_attachments(jobq__store *store, jobq_attachments *a)
+int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
 {
-    int rc = check_queue(a->queue);
+    int rc = check_queue(params->queue);
 
-    a->result = 0;
-    a->awaited_value = jobq__slice(NULL, 0);
-    a->items = NULL;
-    a->item_count = 0;
+    params->result = 0;
+    params->awaited_value = jobq__slice(NULL, 0);
+    params->items = NULL;
+    params->item_count = 0;
     if (!store->driver->attachments) /* a view of the application's connection */
         return jobq__error_set(JOBQ_EUNSUPPORTED, "steps and signals cannot be accessed through "
                                                   "the application's connection");
-    rc = rc ? rc : check_length("id", a->id, 1, ID_MAX_BYTES);
-    if (rc == 0 && a->worker.p)
-        rc = check_length("worker", a->worker, 1, ID_MAX_BYTES);
-    if (rc == 0 && a->awaited.p)
-        rc = a->worker.p ? check_length("awaited key", a->awaited, 1, JOBQ_ATTACHMENT_KEY_MAX)
-                         : jobq__error_set(JOBQ_EINVAL, "an awaited key requires a lease");
-    rc = rc ? rc : check_attachment_writes(store->driver, a->writes, a->write_count);
-    rc = rc ? rc : CALL_DRIVER(store, attachments, a);
-    return rc ? rc : jobq__reply_check_attachments(store->driver, a);
+    rc = rc ? rc : check_length("id", params->id, 1, ID_MAX_BYTES);
+    if (rc == 0 && params->worker.p)
+        rc = check_length("worker", params->worker, 1, ID_MAX_BYTES);
+    if (rc == 0 && params->awaited.p)
+        rc = params->worker.p
+                 ? check_length("awaited key", params->awaited, 1, JOBQ_ATTACHMENT_KEY_MAX)
+                 : jobq__error_set(JOBQ_EINVAL, "an awaited key requires a lease");
+    rc = rc ? rc : check_attachment_writes(store->driver, params->writes, params->write_count);
+    rc = rc ? rc : CALL_DRIVER(store, attachments, params);
+    return rc ? rc : jobq__reply_check_attachments(store->driver, params);
 }
 
 /* ---- other operations ------------------------------------------------------------------------ */
 
-int jobq__store_renew(jobq__store *store, jobq_renewal *r)
+int jobq__store_renew(jobq__store *store, jobq_renewal *params)
 {
-    int rc = check_lease(r->worker, r->lease_ms);
+    int rc = check_lease(params->worker, params->lease_ms);
 
-    rc = rc ? rc : CALL_DRIVER(store, renew, r);
-    return rc ? rc : jobq__reply_check_clock(store->driver, r->now_ms);
+    rc = rc ? rc : CALL_DRIVER(store, renew, params);
+    return rc ? rc : jobq__reply_check_clock(store->driver, params->now_ms);
 }
 
 int jobq__store_deregister(jobq__store *store, jobq_slice worker)
@@ -554,6 +575,7 @@ int jobq__store_leases(jobq__store *store, jobq_batch *out)
     return rc ? rc : jobq__reply_sanitize_workers(out);
 }
 
+/* Removes the workers whose lease has expired from the driver's list. */
 int jobq__store_workers(jobq__store *store, jobq_batch *out)
 {
     jobq_worker_record **link = &out->first_worker;
@@ -563,6 +585,7 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     rc = rc ? rc : jobq__store_leases(store, out);
     if (rc < 0)
         return rc;
+
     out->last_worker = NULL;
     for (jobq_worker_record *worker = *link; worker; worker = worker->next) {
         if (worker->lease_expires_at_ms <= now_ms) {
@@ -576,30 +599,30 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-int jobq__store_wait(jobq__store *store, const jobq_wait *w)
+int jobq__store_wait(jobq__store *store, const jobq_wait *params)
 {
     int rc = ensure_ready(store);
 
     /* Clearing the key keeps this connection out of the cache. Waiting subscribes to notifications,
      * which would pile up unread while the connection is cached. */
     store->cache.key = jobq__slice(NULL, 0);
-    return rc ? rc : store->driver->wait(store->handle, w);
+    return rc ? rc : store->driver->wait(store->handle, params);
 }
 
-int jobq__store_watch(jobq__store *store, jobq_watch *w)
+int jobq__store_watch(jobq__store *store, jobq_watch *params)
 {
-    const int rc = CALL_DRIVER(store, watch, w);
+    const int rc = CALL_DRIVER(store, watch, params);
 
     store->cache.key = jobq__slice(NULL, 0); /* as in jobq__store_wait */
     return rc;
 }
 
-int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
+int jobq__store_maintain(jobq__store *store, jobq_maintenance *params)
 {
-    const int rc = CALL_DRIVER(store, maintain, m);
+    const int rc = CALL_DRIVER(store, maintain, params);
 
-    jobq__reply_sanitize_time(&m->next_due_ms);
-    return rc ? rc : jobq__reply_check_clock(store->driver, m->now_ms);
+    jobq__reply_sanitize_time(&params->next_due_ms);
+    return rc ? rc : jobq__reply_check_clock(store->driver, params->now_ms);
 }
 
 static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool omits_large,
@@ -621,19 +644,21 @@ int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, 
     return find_job(store, queue, id, /* omits_large */ true, out);
 }
 
-int jobq__store_list(jobq__store *store, jobq_list_params *l)
+int jobq__store_list(jobq__store *store, jobq_list_params *params)
 {
-    const jobq_record *last = last_job(l->out);
+    const jobq_record *last = last_job(params->out);
     int rc = 0;
 
-    if (l->limit < 1 || l->state >= JOBQ_STATES)
+    if (params->limit < 1 || params->state >= JOBQ_STATES)
         rc = jobq__error_set(JOBQ_EINVAL,
                              "cannot list jobs with limit %zu and state %d (allowed: limit 1 "
                              "and above, state 0 to 5)",
-                             l->limit, l->state);
-    else if (l->state != JOBQ_DEAD && !l->queue.p)
+                             params->limit, params->state);
+    else if (params->state != JOBQ_DEAD && !params->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
-    return rc ? rc : sanitize_new_jobs(CALL_DRIVER(store, list, l), l->out, last, l->state);
+    if (rc != 0)
+        return rc;
+    return sanitize_new_jobs(CALL_DRIVER(store, list, params), params->out, last, params->state);
 }
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
@@ -650,6 +675,7 @@ int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
     return CALL_DRIVER(store, queues, out);
 }
 
+/* Removes internal queues and invalid names from the driver's list. */
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
 {
     jobq_record *before = out->last, **link;
@@ -657,6 +683,7 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
 
     if (rc < 0)
         return rc;
+
     for (link = before ? &before->next : &out->first; *link;)
         if (jobq__queue_is_internal((*link)->queue) || (*link)->queue.n == 0 ||
             (*link)->queue.n > QUEUE_MAX_BYTES) {
@@ -670,44 +697,45 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m)
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
 {
     size_t max = store->driver->max_batch;
     int rc = ensure_ready(store);
 
-    for (size_t done = 0; done < m->count && rc == 0; done += max) {
-        jobq_update_params part = *m;
+    for (size_t done = 0; done < params->count && rc == 0; done += max) {
+        jobq_update_params part = *params;
 
-        if (m->action != JOBQ_UPDATE_DELETE)
-            part.states = JOBQ_STATE_BIT(m->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
+        if (params->action != JOBQ_UPDATE_DELETE)
+            part.states =
+                JOBQ_STATE_BIT(params->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
         part.ids += done;
-        part.fences = m->fences ? m->fences + done : NULL;
+        part.fences = params->fences ? params->fences + done : NULL;
         part.results += done;
-        part.count = m->count - done < max ? m->count - done : max;
+        part.count = params->count - done < max ? params->count - done : max;
         rc = check_write(store, store->driver->update_jobs(store->handle, &part));
     }
     return rc;
 }
 
-int jobq__store_change_queue(jobq__store *store, jobq_queue_change *c)
+int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params)
 {
-    int rc = check_queue(c->source);
+    int rc = check_queue(params->source);
 
-    for (size_t i = 0; i < c->count; i++)
-        c->results[i] = JOBQ_ENOTFOUND;
-    rc = rc ? rc : check_queue(c->target);
+    for (size_t i = 0; i < params->count; i++)
+        params->results[i] = JOBQ_ENOTFOUND;
+    rc = rc ? rc : check_queue(params->target);
     rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : check_write(store, store->driver->change_queue(store->handle, c));
+    return rc ? rc : check_write(store, store->driver->change_queue(store->handle, params));
 }
 
-int jobq__store_control(jobq__store *store, jobq_control *c)
+int jobq__store_control(jobq__store *store, jobq_control *params)
 {
-    int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX_BYTES) : 0;
+    int rc = params->queue.p ? check_length("queue", params->queue, 1, QUEUE_MAX_BYTES) : 0;
 
-    rc = rc ? rc : CALL_DRIVER(store, control, c);
+    rc = rc ? rc : CALL_DRIVER(store, control, params);
     if (rc == 0)
-        jobq__reply_sanitize_control(c);
-    return rc ? rc : jobq__reply_check_clock(store->driver, c->now_ms);
+        jobq__reply_sanitize_control(params);
+    return rc ? rc : jobq__reply_check_clock(store->driver, params->now_ms);
 }
 
 int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n)
@@ -722,26 +750,26 @@ int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t
     return rc;
 }
 
-int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
+int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params)
 {
-    return jobq__store_cancel_many(store, c, 1);
+    return jobq__store_cancel_many(store, params, 1);
 }
 
-int jobq__store_clear(jobq__store *store, jobq_clear_params *c)
+int jobq__store_clear(jobq__store *store, jobq_clear_params *params)
 {
-    int rc = check_length("queue", c->queue, 1, QUEUE_MAX_BYTES);
+    int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
 
-    return rc ? rc : CALL_DRIVER(store, clear, c);
+    return rc ? rc : CALL_DRIVER(store, clear, params);
 }
 
-int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
+int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 {
-    int rc = check_length("queue", l->queue, 1, QUEUE_MAX_BYTES);
+    int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
 
-    if (rc == 0 && l->value < 0)
+    if (rc == 0 && params->value < 0)
         rc = jobq__error_set(JOBQ_EINVAL, "capacity %lld is out of range (allowed: 0 and above)",
-                             (long long)l->value);
-    return rc ? rc : CALL_DRIVER(store, capacity, l);
+                             (long long)params->value);
+    return rc ? rc : CALL_DRIVER(store, capacity, params);
 }
 
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
@@ -778,33 +806,33 @@ int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *ran
     return CALL_DRIVER(store, trim_activity, range);
 }
 
-int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
+int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params)
 {
     int rc = open_handle(store); /* a missing schema is a finding, not an error */
 
-    return rc ? rc : store->driver->diagnose(store->handle, e);
+    return rc ? rc : store->driver->diagnose(store->handle, params);
 }
 
 /* Executes the application's statement only if the worker still owns its job. */
-int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
+int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
 {
-    int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX_BYTES);
+    int rc = check_length("execute_fenced", params->statement.text, 1, STATEMENT_MAX_BYTES);
 
     if (rc == 0)
         rc = check_feature(store->driver, /* used */ true, JOBQ_FEATURE_USER_STATEMENT,
                            "fenced statements, which are Redis scripts; write in your own "
                            "transaction, and execute the job's done statement in it");
-    return rc ? rc : CALL_DRIVER(store, execute_fenced, e);
+    return rc ? rc : CALL_DRIVER(store, execute_fenced, params);
 }
 
-int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
+int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params)
 {
-    int rc = r->push ? check_push(store->driver, r->push) : 0;
+    int rc = params->push ? check_push(store->driver, params->push) : 0;
 
     if (rc == 0)
         rc = check_feature(store->driver, /* used */ true, JOBQ_FEATURE_TX_STATEMENT,
                            "transaction statements");
-    return rc ? rc : CALL_DRIVER(store, tx_statement, r);
+    return rc ? rc : CALL_DRIVER(store, tx_statement, params);
 }
 
 int jobq__store_identify(jobq__store *store, jobq_database *database)
@@ -823,9 +851,9 @@ int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)
     return store->driver->deferred_queues ? CALL_DRIVER(store, deferred_queues, out) : 0;
 }
 
-int jobq__store_restore(jobq__store *store, const jobq_restore *r)
+int jobq__store_restore(jobq__store *store, const jobq_restore *params)
 {
-    return CALL_DRIVER(store, restore, r);
+    return CALL_DRIVER(store, restore, params);
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looks up the queues of a jobq_watch (interface.h) and sets its output.
+ * Collects a driver's answer to a worker that asks which of its many queues have work (see
+ * watch.h). The answer has a flag for each queue, and says whether some work can be done now
+ * (is_due) and when further work can be (timer_ms).
  */
 #include "driver/watch.h"
 
@@ -27,7 +29,8 @@ void jobq__watch_clear(jobq_watch *watch)
 void jobq__watch_report(jobq_watch *watch, jobq_slice queue, int64_t due_in_ms, int64_t claimed_ms)
 {
     const size_t i = jobq__watch_find(watch, queue);
-    const int64_t wait_ms = jobq__min(due_in_ms > claimed_ms ? due_in_ms : claimed_ms, INT32_MAX);
+    /* The work can start once it is due and the other process's lock has ended. */
+    const int64_t wait_ms = jobq__min(jobq__max(due_in_ms, claimed_ms), INT32_MAX);
 
     if (i == watch->count)
         return;
