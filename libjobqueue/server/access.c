@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The token is the only credential. The Host check additionally stops DNS rebinding, where a
+ * Decides who may use `jobqueue serve`. The router calls these checks before it runs a handler.
+ *
+ * A bearer token is the only credential. The Host check additionally stops DNS rebinding, where a
  * hostile site points its own name at this server. The Origin check stops other sites' scripts.
  */
 #include "server/access.h"
@@ -29,7 +31,7 @@ int jobq__access_read_token(jobq__server *server)
                                  strerror(error));
     while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
         n--;
-    while (printable < n && text[printable] > ' ' && text[printable] < 0x7f)
+    while (printable < n && text[printable] > ' ' && text[printable] <= '~')
         printable++;
     if (printable < n || n < TOKEN_MIN || n > JOBQ__TOKEN_MAX)
         return jobq__server_fail(server, JOBQ_ECONF,
@@ -64,10 +66,21 @@ bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
     const size_t n = strcspn(host, bracketed ? "]" : ":");
     const char *port = host + n;
 
-    if (n == 0 || n > JOBQ__HOST_MAX || (bracketed && *port++ != ']'))
+    if (n == 0 || n > JOBQ__HOST_MAX)
         return false;
-    if (*port && (*port++ != ':' || !*port || port[strspn(port, "0123456789")]))
-        return false;
+    if (bracketed) {
+        if (*port != ']')
+            return false;
+        port++;
+    }
+    if (*port != '\0') {
+        if (*port != ':')
+            return false;
+        port++;
+        if (*port == '\0' || strspn(port, "0123456789") != strlen(port))
+            return false;
+    }
+
     memcpy(host_out, host, n);
     host_out[n] = '\0';
     *port_out = port;

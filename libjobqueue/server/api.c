@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deadlines, parameters and replies that several handlers use.
+ * Deadlines, parameters and replies that several handlers of the dashboard's JSON API use. api.h
+ * documents the functions.
  */
 #include "server/api.h"
 #include "util/clock.h"
@@ -45,19 +46,28 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
     return 0;
 }
 
+/* The cancellation is `pending` if a worker must still act on it. The job is `undoing` if it has to
+ * reverse its finished steps. */
 int jobq__api_cancel(jobq__request *request)
 {
-    const char *id = request->segment;
+    const char *id = request->path_parameter;
     jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
     bool hard = false;
-    int rc = jobq__request_bool(request, "hard", &hard);
+    int outcome;
 
-    rc = rc < 0 ? rc : jobq_queue_cancel(request->queue, id, strlen(id), hard);
-    if (rc < 0)
-        return rc;
-    jobq__json_bool(request->json, "pending", rc == JOBQ_CANCEL_PENDING);
-    if (rc == JOBQ_CANCEL_PENDING && (rc = jobq_queue_undo_state(request->queue, id, &undo)) < 0)
-        return rc;
+    if (jobq__request_bool(request, "hard", &hard) < 0)
+        return JOBQ_EINVAL;
+    outcome = jobq_queue_cancel(request->queue, id, strlen(id), hard);
+    if (outcome < 0)
+        return outcome;
+    if (outcome == JOBQ_CANCEL_PENDING) {
+        const int rc = jobq_queue_undo_state(request->queue, id, &undo);
+
+        if (rc < 0)
+            return rc;
+    }
+
+    jobq__json_bool(request->json, "pending", outcome == JOBQ_CANCEL_PENDING);
     jobq__json_bool(request->json, "undoing", undo != JOBQ_UNDO_STATE_NONE);
     return 0;
 }

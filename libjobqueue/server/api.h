@@ -31,10 +31,11 @@ int jobq__api_limit(jobq__request *request);
 int jobq__api_fail_after(jobq__request *request);
 /* Writes the reply of an action, unless the result `rc` of its library call is an error. */
 int jobq__api_reply_ok(jobq__request *request, int rc);
-/* Cancels the job or flow whose id is the request's segment, and writes the reply. */
+/* Cancels the job or flow whose id is in the request's path, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
 
-/* Returns the `hidden_fields` for the JSON of the server's replies. */
+/* Returns the names of the JSON fields that the option hide_payloads hides, or NULL if it is
+ * off. */
 const char *jobq__api_hidden_fields(const jobq__server *server);
 
 /* Writes the fields of a job that lists show, as an object. */
@@ -46,8 +47,8 @@ int jobq__api_list_newest(jobq__request *request);
 int jobq__api_write_dead_groups(jobq__request *request);
 int jobq__api_write_findings(jobq__request *request);
 
-/* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes
- * at a character boundary. */
+/* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes at
+ * a character boundary. */
 size_t jobq__api_message_length(const char *message);
 
 /* From api_rerun.c, for the routes of a job: */

@@ -3,6 +3,9 @@
  * The handlers that cancel, retry, delete or move the jobs that match a filter. The parameter
  * `until` keeps an action from affecting jobs that have arrived since the user saw the count of a
  * dry run.
+ *
+ * A request works for a limited time and returns a cursor in `next`. The client repeats it with
+ * that cursor as `after`, until the reply says `complete`.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -12,8 +15,9 @@
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
 
-/* A short name is resolved once, and the cursor begins with the result and a tab. Otherwise an
- * action that has deleted the last job named "send" would continue with those named "mail.send". */
+/* The filter's job name may be short, such as "send" for "mail.send". Only the first request looks
+ * up the full name, and passes it on in the cursor as "NAME<tab>POSITION". Otherwise an action that
+ * has deleted the last job named "send" would continue with those named "mail.send". */
 static int read_filter(jobq__request *request, jobq_action *action, jobq_filter *filter)
 {
     const char *tab = action->after ? strchr(action->after, '\t') : NULL;
@@ -57,6 +61,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
         jobq__request_bool(request, "without_undo", &action.without_undo) < 0 ||
         jobq__request_int(request, "until", 1, INT64_MAX, &action.until_ms) < 0)
         return JOBQ_EINVAL;
+
     rc = jobq_queue_apply(request->queue, &filter, &action);
     snprintf(until, sizeof(until), "%" PRId64, action.until_ms);
     jobq__json_int(request->json, "affected", action.affected);

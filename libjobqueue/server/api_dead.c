@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handler that groups dead jobs by their failure key (see jobqueue/filter.h).
+ * GET /api/dead/groups: groups the dead jobs that have failed in the same way, largest group first.
+ * Such jobs have the same failure key, a hash of their name, error class and error message
+ * (jobqueue/filter.h). A request reads a limited number of jobs, and returns a cursor for the rest.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -70,7 +72,8 @@ static int compare_groups(const void *a, const void *b)
     return strcmp(x->key, y->key);
 }
 
-/* As a field, the string is subject to `hidden_fields`. */
+/* Writes "" as null. Unlike jobq__json_string, jobq__json_field honours the option
+ * hide_payloads. */
 static void write_optional(jobq__json *json, const char *key, const char *string)
 {
     jobq__json_field(json, &(jobq_field){.name = key,
@@ -102,7 +105,6 @@ int jobq__api_write_dead_groups(jobq__request *request)
                                 .reason = jobq__request_string(request, "reason")};
     const jobq_scan_options options = jobq__api_scan_options(request, /* expected */ 0);
     group_table *table = calloc(1, sizeof(*table));
-    const jobq_info *job;
     jobq_scan_result result;
     jobq_scan *scan;
     int rc = table ? jobq_scan_start(request->queue, &filter, &options, &scan) : JOBQ_ENOMEM;
@@ -111,8 +113,15 @@ int jobq__api_write_dead_groups(jobq__request *request)
         free(table);
         return rc;
     }
-    for (int i = 0; (job = jobq_scan_next(scan)) && i < MAX_JOBS && count_job(table, job); i++)
-        continue;
+
+    /* The next request resumes at the job that was read but not counted. */
+    for (int counted = 0;; counted++) {
+        const jobq_info *job = jobq_scan_next(scan);
+
+        if (!job || counted == MAX_JOBS || !count_job(table, job))
+            break;
+    }
+
     rc = jobq_scan_finish(scan, &result);
     jobq__api_write_scan(request->json, &result);
     qsort(table->items, table->count, sizeof(table->items[0]), compare_groups);
@@ -126,9 +135,12 @@ int jobq__api_write_dead_groups(jobq__request *request)
 
 static int list_groups(jobq__request *request)
 {
-    if (!jobq__request_string(request, "queue") && !jobq__request_string(request, "after") &&
-        !jobq__request_string(request, "reason") &&
-        jobq__background_reply(request, JOBQ__BACKGROUND_DEAD_GROUPS))
+    const bool has_parameters = jobq__request_string(request, "queue") ||
+                                jobq__request_string(request, "after") ||
+                                jobq__request_string(request, "reason");
+
+    /* For a large store, a background task prepares the first page of all dead jobs. */
+    if (!has_parameters && jobq__background_reply(request, JOBQ__BACKGROUND_DEAD_GROUPS))
         return 0;
     return jobq__api_write_dead_groups(request);
 }

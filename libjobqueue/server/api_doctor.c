@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handler for the health checks of `jobqueue doctor`. They count the jobs of every queue, which
- * can take seconds, so they run as a background task. A client repeats its request until they are
- * complete. An embedded dashboard runs them in the request, if the store is small enough.
+ * GET /api/doctor: the health checks of `jobqueue doctor`. They count the jobs of every queue,
+ * which can take seconds, so they run as a background task. A client repeats its request until they
+ * are complete.
+ *
+ * A dashboard that is embedded in an application has no threads. It runs the checks in the request
+ * if the store is small enough, and can reuse the counts that the sampler (sampler.h) has cached.
  */
 #include <jobqueue/sys/admin.h>
 #include <string.h>
@@ -17,45 +20,46 @@ typedef struct {
     jobq__json *json;
     int64_t problems;
     jobq__sampler *sampler;
-} report;
+} doctor_report;
 
 static bool get_sampled_stats(void *user_data, const char *name, int64_t *stats_out)
 {
-    const report *r = user_data;
-    const jobq__queue_sample *sample = jobq__snapshot_find(jobq__sampler_peek(r->sampler), name);
+    const doctor_report *report = user_data;
+    const jobq__queue_sample *sample =
+        jobq__snapshot_find(jobq__sampler_peek(report->sampler), name);
     const bool has_stats = sample && sample->has_stats;
 
     if (has_stats)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));
-    jobq__sampler_unlock(r->sampler);
+    jobq__sampler_unlock(report->sampler);
     return has_stats;
 }
 
 static void write_finding(void *user_data, const jobq_finding *finding)
 {
-    report *r = user_data;
+    doctor_report *report = user_data;
 
-    r->problems += finding->severity == JOBQ_FINDING_PROBLEM;
-    jobq__json_open(r->json, NULL, '{');
-    jobq_finding_fields(finding, JOBQ__JSON_FIELDS(r->json));
-    jobq__json_close(r->json, '}');
+    report->problems += finding->severity == JOBQ_FINDING_PROBLEM;
+    jobq__json_open(report->json, NULL, '{');
+    jobq_finding_fields(finding, JOBQ__JSON_FIELDS(report->json));
+    jobq__json_close(report->json, '}');
 }
 
 /* Runs the checks, unless there is a finding to write instead. They use the counts of `sampler`
  * unless that is NULL. */
 static int write_report(jobq__request *request, const jobq_finding *instead, jobq__sampler *sampler)
 {
-    report r = {.json = request->json, .sampler = sampler};
+    doctor_report report = {.json = request->json, .sampler = sampler};
 
-    jobq__json_open(r.json, "findings", '[');
+    jobq__json_open(report.json, "findings", '[');
     if (instead)
-        write_finding(&r, instead);
+        write_finding(&report, instead);
     else /* An unusable store is not an error here, because the findings explain it. */
         jobq_queue_doctor_with_stats(request->queue, sampler ? get_sampled_stats : NULL,
-                                     write_finding, &r);
-    jobq__json_close(r.json, ']');
-    jobq__json_int(r.json, "problems", r.problems);
-    jobq__json_bool(r.json, "complete", true);
+                                     write_finding, &report);
+    jobq__json_close(report.json, ']');
+    jobq__json_int(report.json, "problems", report.problems);
+    jobq__json_bool(report.json, "complete", true);
     return 0;
 }
 
@@ -86,14 +90,19 @@ static int write_findings_inline(jobq__request *request, bool refresh)
 static int get_doctor(jobq__request *request)
 {
     bool refresh = false;
-    int rc = jobq__request_bool(request, "refresh", &refresh);
+    int replied;
 
-    if (rc == 0 && request->server->embedded)
+    if (jobq__request_bool(request, "refresh", &refresh) < 0)
+        return JOBQ_EINVAL;
+    if (request->server->embedded)
         return write_findings_inline(request, refresh);
-    if (rc < 0 || (!refresh && jobq__background_reply(request, JOBQ__BACKGROUND_DOCTOR)))
-        return rc;
-    if ((rc = jobq__background_await(request, JOBQ__BACKGROUND_DOCTOR)) != 0)
-        return rc;
+    if (!refresh && jobq__background_reply(request, JOBQ__BACKGROUND_DOCTOR))
+        return 0;
+    replied = jobq__background_await(request, JOBQ__BACKGROUND_DOCTOR);
+    if (replied != 0)
+        return replied;
+
+    /* The checks are still running. */
     jobq__json_raw(request->json, "findings", "[]", 2);
     jobq__json_int(request->json, "problems", 0);
     jobq__json_bool(request->json, "complete", false);

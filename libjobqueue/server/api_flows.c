@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers for flows: chains, batches and graphs of jobs, which are called their members.
+ * The HTTP handlers that list, show, cancel and retry flows. A flow is a chain, batch or graph of
+ * jobs, which are called its members. The routes are at the end of the file.
  */
 #include <jobqueue/flow.h>
 
@@ -28,6 +29,7 @@ static int compare_newest_first(const void *a, const void *b)
     return strcmp(y->id, x->id);
 }
 
+/* Merges one queue's newest flows into the list, and keeps the newest `limit` of them all. */
 static int add_queue(jobq__request *request, const char *name, flow_list *list)
 {
     const int added = jobq_queue_flows(request->queue, name, jobq__request_string(request, "after"),
@@ -52,6 +54,7 @@ static int add_all_queues(jobq__request *request, flow_list *list)
 
     if (rc < 0)
         return rc;
+
     while (from && i < count && strcmp(names[i], from) < 0)
         i++;
     while (i < count && rc == 0) {
@@ -68,22 +71,28 @@ static int list_flows(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");
     const char *after = jobq__request_string(request, "after");
-    int rc = jobq__api_limit(request);
-    const size_t limit = (size_t)rc;
+    const int limit_or_error = jobq__api_limit(request);
+    const size_t limit = (size_t)limit_or_error;
     jobq__json *json = request->json;
     flow_list *list;
+    int rc;
 
-    if (rc < 0)
-        return rc;
+    if (limit_or_error < 0)
+        return limit_or_error;
     if (after && !jobq_id_is_flow(after, strlen(after)))
         return jobq__api_fail_after(request);
+
     list = calloc(1, sizeof(*list) + 2 * (limit + 1) * sizeof(list->items[0]));
     if (!list)
         return JOBQ_ENOMEM;
     list->limit = limit + 1; /* the extra flow shows whether there is another page */
-    if (name)
+    if (name) {
         jobq__json_null(json, "next_queue");
-    rc = name ? add_queue(request, name, list) : add_all_queues(request, list);
+        rc = add_queue(request, name, list);
+    } else {
+        rc = add_all_queues(request, list);
+    }
+
     jobq__json_open(json, "flows", '[');
     for (size_t i = 0; i < list->count && i < limit; i++) {
         jobq__json_open(json, NULL, '{');
@@ -103,7 +112,8 @@ static void write_member(jobq__json *json, const jobq_flow_member *member)
     jobq__json_open(json, NULL, '{');
     jobq__json_string(json, "key", member->key);
     jobq__json_string(json, "name", jobq_display_name(member->name));
-    jobq__json_string(json, "state", strcmp(member->state, "deleted") ? member->state : "failed");
+    jobq__json_string(json, "state",
+                      strcmp(member->state, "deleted") == 0 ? "failed" : member->state);
     jobq__json_string(json, "job_id", member->job_id);
     jobq__json_seconds(json, "run_time", member->run_ms);
     jobq__json_open(json, "after", '[');
@@ -115,8 +125,8 @@ static void write_member(jobq__json *json, const jobq_flow_member *member)
 
 static int find_flow(jobq__request *request, jobq_flow_status *status_out)
 {
-    return jobq_queue_find_flow(request->queue, request->segment, strlen(request->segment),
-                                status_out);
+    return jobq_queue_find_flow(request->queue, request->path_parameter,
+                                strlen(request->path_parameter), status_out);
 }
 
 static int get_flow(jobq__request *request)
@@ -134,6 +144,7 @@ static int get_flow(jobq__request *request)
                                      /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
     if (rc < 0)
         return rc;
+
     jobq_flow_fields(&status, JOBQ__JSON_FIELDS(json));
     jobq__json_open(json, "members", '[');
     for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++)
@@ -160,26 +171,27 @@ static int cancel_flow(jobq__request *request)
 static int retry_flow(jobq__request *request)
 {
     jobq_flow_status status;
-    int64_t rc = find_flow(request, &status);
+    const int rc = find_flow(request, &status);
+    int64_t retried;
     int result = 0;
 
     if (rc < 0)
-        return (int)rc;
+        return rc;
     if (status.dead > MAX_RETRIED_JOBS)
         return jobq__request_fail(request, 409, "conflict",
                                   "cannot retry more than %d dead jobs of a flow at once; retry "
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
-    rc = jobq_queue_retry_dead_ids(request->queue, &request->segment, 1,
-                                   /* flags */ 0, &result);
-    if (rc < 0)
-        return (int)rc;
+    retried = jobq_queue_retry_dead_ids(request->queue, &request->path_parameter, 1,
+                                        /* flags */ 0, &result);
+    if (retried < 0)
+        return (int)retried;
     if (result == JOBQ_EINVAL) {
-        jobq_queue_partial_error(request->queue, &request->segment, 1, &result);
+        jobq_queue_partial_error(request->queue, &request->path_parameter, 1, &result);
         return jobq__request_fail(request, 409, "incomplete", "%lld retried, others skipped: %s",
-                                  (long long)rc, jobq_error_message(jobq_error_last()));
+                                  (long long)retried, jobq_error_message(jobq_error_last()));
     }
-    jobq__json_int(request->json, "affected", rc);
+    jobq__json_int(request->json, "affected", retried);
     jobq__json_bool(request->json, "complete", true);
     return 0;
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers for listing and searching jobs, and for one job.
+ * The HTTP handlers that list and search jobs, show one job, and retry, delete, move or cancel it.
+ * The routes are at the end of the file, and openapi.json describes their replies.
+ *
+ * Lists show a summary of each job, which is a subset of its fields. They come from a scan
+ * (scan.h), which reads jobs for a limited time and returns a cursor for the next request.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/breakdown.h>
@@ -67,8 +71,10 @@ static void visit_summary_field(void *user_data, const jobq_field *field)
         filter->is_wanted = jobq__str_list_contains(names, field->name, strlen(field->name));
     if (filter->is_wanted)
         jobq__json_field(filter->json, field);
-    filter->depth += field->type == JOBQ_FIELD_LIST || field->type == JOBQ_FIELD_MAP;
-    filter->depth -= field->type == JOBQ_FIELD_LIST_END || field->type == JOBQ_FIELD_MAP_END;
+    if (field->type == JOBQ_FIELD_LIST || field->type == JOBQ_FIELD_MAP)
+        filter->depth++;
+    else if (field->type == JOBQ_FIELD_LIST_END || field->type == JOBQ_FIELD_MAP_END)
+        filter->depth--;
 }
 
 void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
@@ -95,7 +101,8 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 
 /* ---- listing and searching ------------------------------------------------------------------- */
 
-/* Reads the steps of a job that may be suspended. A store error fails the request. */
+/* Whether the job is suspended until it gets a signal whose name contains `text` ("*" for any). A
+ * store error fails the request and sets *error_out. */
 static bool waits_for_signal(jobq__request *request, const jobq_info *job, const char *text,
                              int *error_out)
 {
@@ -149,13 +156,15 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
             break;
         jobq__api_write_summary(request->json, job);
     }
+
     jobq__json_close(request->json, ']');
     scan_rc = jobq_scan_finish(scan, &result);
     jobq__api_write_scan(request->json, &result);
     return rc < 0 ? rc : scan_rc;
 }
 
-/* A search must not miss a job that was pushed after the last sample. */
+/* A plain list may skip the queues that were empty when they were last counted (sampled). A search
+ * must not, because it would miss a job that was pushed since. */
 static bool is_search(const jobq_filter *filter)
 {
     return filter->search || filter->name || filter->tag || filter->arg || filter->group ||
@@ -167,26 +176,32 @@ static int list_jobs(jobq__request *request)
     const char *signal = jobq__request_string(request, "signal");
     const int limit = jobq__api_limit(request);
     jobq_scan_options options = jobq__api_scan_options(request, (size_t)limit + 1);
-    int64_t sampled_at_ms;
     jobq_filter filter;
     jobq_scan *scan;
     int rc;
 
     if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
-    if (filter.search && !options.after &&
-        (rc = list_job_with_id(request, filter.search)) != JOBQ_ENOTFOUND)
-        return rc;
+    if (filter.search && !options.after) {
+        rc = list_job_with_id(request, filter.search);
+        if (rc != JOBQ_ENOTFOUND)
+            return rc;
+    }
+
     options.matches_short_ids = true;
     if (signal && !filter.state)
         filter.state = "delayed";
-    if (!signal && !is_search(&filter) &&
-        (sampled_at_ms = jobq__api_use_sample(request, &filter, &options)) != 0)
-        jobq__json_time(request->json, "sampled_at", sampled_at_ms);
+    if (!signal && !is_search(&filter)) {
+        const int64_t sampled_at_ms = jobq__api_use_sample(request, &filter, &options);
+
+        if (sampled_at_ms != 0)
+            jobq__json_time(request->json, "sampled_at", sampled_at_ms);
+    }
     rc = jobq_scan_start(request->queue, &filter, &options, &scan);
     return rc < 0 ? rc : write_matching_jobs(request, scan, limit);
 }
 
+/* Counts the first matching jobs by the values of their fields, to show what fills a queue. */
 static int get_breakdown(jobq__request *request)
 {
     enum { MAX_JOBS = 1000 };
@@ -203,18 +218,23 @@ static int get_breakdown(jobq__request *request)
 
     if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
+
     options.matches_short_ids = true;
     if (!is_search(&filter)) {
         options.expected = MAX_JOBS + 1; /* fewer would say little about a backlog */
         jobq__api_use_sample(request, &filter, &options);
     }
-    if ((rc = jobq_scan_start(request->queue, &filter, &options, &scan)) < 0)
+
+    rc = jobq_scan_start(request->queue, &filter, &options, &scan);
+    if (rc < 0)
         return rc;
+
     breakdown = jobq_scan_breakdown(scan, &limits);
     rc = jobq_scan_finish(scan, &result);
     if (!breakdown)
         return JOBQ_ENOMEM;
-    request->json->hidden_fields = NULL; /* the breakdown has hidden them, and needs its "value" */
+    /* The breakdown has already left out hidden data, and its own field "value" must be shown. */
+    request->json->hidden_fields = NULL;
     jobq_breakdown_fields(breakdown, JOBQ__JSON_FIELDS(request->json));
     jobq__api_write_scan(request->json, &result);
     jobq_breakdown_free(breakdown);
@@ -252,17 +272,20 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
-/* A client cannot resume this, so it may take longer than other requests. */
+/* Finds a job by its full or abbreviated id. A client cannot resume this search, so it may take
+ * longer than other requests. */
 static int find_job(jobq__request *request, jobq_info **job_out)
 {
     enum { BUDGET_MS = 2000 };
     const char *name = jobq__request_string(request, "queue");
     char id[JOBQ_ID_SIZE];
-    int rc = jobq_queue_resolve_id(request->queue, request->segment, BUDGET_MS, id);
+    const int was_abbreviated =
+        jobq_queue_resolve_id(request->queue, request->path_parameter, BUDGET_MS, id);
+    const char *full_id = was_abbreviated > 0 ? id : request->path_parameter;
+    const int rc = was_abbreviated < 0
+                       ? was_abbreviated
+                       : jobq_queue_find_within(request->queue, name, full_id, BUDGET_MS, job_out);
 
-    if (rc >= 0)
-        rc = jobq_queue_find_within(request->queue, name, rc ? id : request->segment, BUDGET_MS,
-                                    job_out);
     if (rc == JOBQ_EINCOMPLETE)
         jobq__request_fail(request, 404, "not_found", "%s", jobq_error_message(jobq_error_last()));
     return rc;
@@ -277,6 +300,7 @@ static int get_job(jobq__request *request)
 
     if (rc < 0)
         return rc;
+
     jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_derived_fields(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
@@ -298,36 +322,23 @@ static int get_job(jobq__request *request)
 static int find_state(jobq__request *request)
 {
     jobq_info *job;
-    int rc =
-        jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment), &job);
+    const int rc = jobq_queue_find_recent(request->queue, request->path_parameter,
+                                          strlen(request->path_parameter), &job);
+    int state;
 
     if (rc < 0)
         return rc;
-    rc = (int)jobq_info_number(job, JOBQ_INFO_STATE);
+    state = (int)jobq_info_number(job, JOBQ_INFO_STATE);
     jobq_info_free(job);
-    return rc;
+    return state;
 }
 
-static int update_job(jobq__request *request, bool retries, unsigned retry_flags)
+/* Replies to a retry or deletion. `rc` is negative if the library's call has failed, and `result`
+ * is 0 or the reason why it has skipped the job. */
+static int reply_to_action(jobq__request *request, int64_t rc, int result)
 {
-    const char *id = request->segment, *step = jobq__request_string(request, "step");
-    const int state = find_state(request);
-    int result = 0;
-    const jobq_filter any_state = {.size = sizeof(any_state), .state = "any"};
-    jobq_action deletion = {
-        .kind = JOBQ_ACTION_DELETE, .ids = &id, .id_count = 1, .results = &result};
-    int64_t rc;
+    const char *id = request->path_parameter;
 
-    if (state < 0)
-        return state;
-    if (jobq__request_bool(request, "without_undo", &deletion.without_undo) < 0)
-        return JOBQ_EINVAL;
-    if (!retries)
-        rc = jobq_queue_apply(request->queue, &any_state, &deletion);
-    else if (state == JOBQ_DELAYED && !step && !retry_flags)
-        rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &result);
-    else
-        rc = jobq_queue_retry_from_step(request->queue, &id, 1, step, retry_flags, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
     /* For this result, jobq_queue_partial_error would scan the queue for the key's owner. */
@@ -341,23 +352,48 @@ static int update_job(jobq__request *request, bool retries, unsigned retry_flags
 
 static int retry_job(jobq__request *request)
 {
+    const char *id = request->path_parameter, *step = jobq__request_string(request, "step");
     bool fresh = false;
+    unsigned flags;
+    int state, result = 0;
+    int64_t rc;
 
     if (jobq__request_bool(request, "fresh", &fresh) < 0)
         return JOBQ_EINVAL;
+    flags = fresh ? JOBQ_RETRY_FRESH : 0;
     if (request->body_length > 0)
-        return jobq__api_retry_edited(request, fresh ? JOBQ_RETRY_FRESH : 0);
-    return update_job(request, /* retries */ true, fresh ? JOBQ_RETRY_FRESH : 0);
+        return jobq__api_retry_edited(request, flags);
+
+    state = find_state(request);
+    if (state < 0)
+        return state;
+    if (state == JOBQ_DELAYED && !step && !fresh)
+        rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &result);
+    else
+        rc = jobq_queue_retry_from_step(request->queue, &id, 1, step, flags, &result);
+    return reply_to_action(request, rc, result);
 }
 
 static int delete_job(jobq__request *request)
 {
-    return update_job(request, /* retries */ false, /* retry_flags */ 0);
+    const char *id = request->path_parameter;
+    const int state = find_state(request);
+    const jobq_filter any_state = {.size = sizeof(any_state), .state = "any"};
+    int rc, result = 0;
+    jobq_action deletion = {
+        .kind = JOBQ_ACTION_DELETE, .ids = &id, .id_count = 1, .results = &result};
+
+    if (state < 0)
+        return state;
+    if (jobq__request_bool(request, "without_undo", &deletion.without_undo) < 0)
+        return JOBQ_EINVAL;
+    rc = jobq_queue_apply(request->queue, &any_state, &deletion);
+    return reply_to_action(request, rc, result);
 }
 
 static int move_job(jobq__request *request)
 {
-    const char *id = request->segment;
+    const char *id = request->path_parameter;
     jobq_action move = {.kind = JOBQ_ACTION_MOVE,
                         .ids = &id,
                         .id_count = 1,
@@ -370,21 +406,27 @@ static int move_job(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
+/* A dead job can still be cancelled if it has pending undos, the functions that reverse its
+ * steps. */
 static int cancel_job(jobq__request *request)
 {
     const int state = find_state(request);
-    jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
-    const int rc =
-        state == JOBQ_DEAD ? jobq_queue_undo_state(request->queue, request->segment, &undo) : state;
-    const bool has_pending_undos =
-        undo == JOBQ_UNDO_STATE_PENDING || undo == JOBQ_UNDO_STATE_FAILED;
+    bool has_pending_undos = false;
 
-    if (rc < 0)
-        return rc;
+    if (state < 0)
+        return state;
+    if (state == JOBQ_DEAD) {
+        jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
+        const int rc = jobq_queue_undo_state(request->queue, request->path_parameter, &undo);
+
+        if (rc < 0)
+            return rc;
+        has_pending_undos = undo == JOBQ_UNDO_STATE_PENDING || undo == JOBQ_UNDO_STATE_FAILED;
+    }
     if (state == JOBQ_DONE || (state == JOBQ_DEAD && !has_pending_undos))
         return jobq__request_fail(request, 409, "conflict",
-                                  "cannot cancel job \"%s\": it is already %s", request->segment,
-                                  jobq_state_name((jobq_state)state));
+                                  "cannot cancel job \"%s\": it is already %s",
+                                  request->path_parameter, jobq_state_name((jobq_state)state));
     return jobq__api_cancel(request);
 }
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers for the metrics per job name, the failing names and the size of the history.
+ * The HTTP handlers for statistics by job name (the job's class or task):
+ *
+ *     /api/names         counts, run times and resource use of each name
+ *     /api/names/series  counts and run times of one name over time
+ *     /api/failing       the names that have recently failed, with their latest error
+ *     /api/history       how many completed jobs the store retains, and their size
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/history.h>
@@ -33,10 +38,11 @@ typedef struct {
 } row;
 
 /* `order` is an index of sort_names. */
-static int64_t sort_key(const jobq_name_metrics *m, int order)
+static int64_t sort_key(const jobq_name_metrics *metrics, int order)
 {
-    const int64_t keys[] = {mean_run_us(m), m->run_max_us,  m->run_sum_us,   m->done,
-                            m->failed,      mean_cpu_us(m), m->usage.peak_kb};
+    const int64_t keys[] = {mean_run_us(metrics),  metrics->run_max_us, metrics->run_sum_us,
+                            metrics->done,         metrics->failed,     mean_cpu_us(metrics),
+                            metrics->usage.peak_kb};
 
     return keys[order];
 }
@@ -101,6 +107,7 @@ static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t c
 
     if (!rows)
         return JOBQ_ENOMEM;
+
     for (size_t i = 0; i < count; i++)
         rows[i] = (row){sort_key(&list[i], order), &list[i]};
     qsort(rows, count, sizeof(*rows), compare_rows);
@@ -145,6 +152,7 @@ static int get_series(jobq__request *request)
         jobq__request_minutes(request, &minutes) < 0 ||
         jobq__api_resolve_name(request, queue, JOBQ_NAME_FOR_LIST, &name) < 0)
         return JOBQ_EINVAL;
+
     rc = jobq_queue_name_series(request->queue, queue, name, minutes, &series);
     if (rc < 0)
         return rc;
@@ -193,6 +201,7 @@ static int list_failing(jobq__request *request)
     return rc;
 }
 
+/* The total of all queues is slow to read if there are many, so it is then cached. */
 static int get_history(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");
@@ -210,6 +219,7 @@ static int get_history(jobq__request *request)
             server->history_expires_ms = jobq__clock_mono_ms() + HISTORY_CACHE_MS;
         }
     }
+
     jobq__json_int(json, "jobs", history.jobs);
     jobq__json_int(json, "bytes", history.bytes);
     jobq__json_int(json, "max_bytes", history.max_bytes);

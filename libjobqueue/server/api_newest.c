@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handler that lists the most recently enqueued jobs of all states. The stores list waiting
- * jobs only in the order of execution, so it reads the start of every listing and sorts the jobs.
+ * GET /api/newest: the most recently enqueued jobs of all states.
+ *
+ * The stores list waiting jobs only in the order of execution. This handler therefore reads the
+ * first jobs of each state and queue, and keeps the newest in a sorted array. The reply says
+ * `complete: false` if a newer job may have been left unread.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -31,10 +34,13 @@ static bool is_newer(const entry *a, const entry *b)
                                                   : strcmp(a->id, b->id) > 0;
 }
 
-static bool render_summary(entry *e, const jobq_info *job, const char *hidden_fields)
+/* The scan does not keep its jobs in memory, so their JSON is written at once. Returns false if out
+ * of memory. */
+static bool render_summary(entry *item, const jobq_info *job, const char *hidden_fields)
 {
-    jobq__json json = {
-        .out = open_memstream(&e->summary, &e->length), .depth = 1, .hidden_fields = hidden_fields};
+    jobq__json json = {.out = open_memstream(&item->summary, &item->length),
+                       .depth = 1,
+                       .hidden_fields = hidden_fields};
     bool is_written;
 
     if (!json.out)
@@ -44,6 +50,7 @@ static bool render_summary(entry *e, const jobq_info *job, const char *hidden_fi
     return fclose(json.out) == 0 && is_written;
 }
 
+/* Inserts the job at its sorted position, and drops the oldest entry if the list is full. */
 static int add_job(newest_jobs *list, const jobq_info *job)
 {
     entry added = {.enqueued_at_ms = jobq_info_number(job, JOBQ_INFO_ENQUEUED_AT_MS)};
@@ -59,6 +66,7 @@ static int add_job(newest_jobs *list, const jobq_info *job)
         free(added.summary);
         return JOBQ_ENOMEM;
     }
+
     memmove(list->entries + position + 1, list->entries + position,
             (list->count - position) * sizeof(added));
     list->entries[position] = added;
@@ -72,11 +80,15 @@ static int add_job(newest_jobs *list, const jobq_info *job)
 /* These states are listed newest first, and for all queues together. */
 static int add_finished(jobq_scan *scan, newest_jobs *list)
 {
-    const jobq_info *job;
     int rc = 0;
 
-    for (size_t i = 0; i < list->limit && rc == 0 && (job = jobq_scan_next(scan)); i++)
+    for (size_t i = 0; i < list->limit && rc == 0; i++) {
+        const jobq_info *job = jobq_scan_next(scan);
+
+        if (!job)
+            break;
         rc = add_job(list, job);
+    }
     return rc;
 }
 
@@ -85,15 +97,16 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
 {
     char previous[JOBQ_SCAN_QUEUE_SIZE] = "";
     const jobq_info *job;
-    size_t count = 0, total = 0;
+    size_t in_queue = 0, total = 0;
     int rc = 0;
 
     while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
         const char *queue = jobq_info_text(job, JOBQ_INFO_QUEUE, NULL);
 
-        count = strcmp(previous, queue) == 0 ? count + 1 : 1;
+        in_queue = strcmp(previous, queue) == 0 ? in_queue + 1 : 1;
         snprintf(previous, sizeof(previous), "%s", queue);
-        if (++total > JOBS_PER_STATE && count > list->limit) {
+        total++;
+        if (total > JOBS_PER_STATE && in_queue > list->limit) {
             list->is_complete = false;
             jobq_scan_skip_queue(scan);
             continue;
@@ -120,22 +133,31 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
         return rc;
     rc = is_finished ? add_finished(scan, list) : add_unfinished(scan, list);
     scan_rc = jobq_scan_finish(scan, &result);
-    list->is_complete &= is_finished || (!*result.next && !is_sampled);
+    /* The scan has either run out of time, or skipped queues that were empty when last counted. */
+    if (!is_finished && (*result.next || is_sampled))
+        list->is_complete = false;
     return rc < 0 ? rc : scan_rc;
 }
 
 int jobq__api_list_newest(jobq__request *request)
 {
-    int rc = jobq__api_limit(request);
-    newest_jobs *list = rc < 0 ? NULL : calloc(1, sizeof(*list));
+    const int limit = jobq__api_limit(request);
+    newest_jobs *list;
+    int rc = 0;
 
+    if (limit < 0)
+        return limit;
+
+    list = calloc(1, sizeof(*list));
     if (!list)
-        return rc < 0 ? rc : JOBQ_ENOMEM;
-    list->limit = (size_t)rc;
+        return JOBQ_ENOMEM;
+
+    list->limit = (size_t)limit;
     list->is_complete = true;
     list->hidden_fields = request->json->hidden_fields;
     for (int state = 0; state < JOBQ_STATES && rc >= 0; state++)
         rc = add_state(request, list, (jobq_state)state);
+
     jobq__json_open(request->json, "jobs", '[');
     for (size_t i = 0; i < list->count; i++) {
         jobq__json_raw(request->json, NULL, list->entries[i].summary, list->entries[i].length);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers for one queue, whose name is the request's segment.
+ * The HTTP handlers under /api/queues/{name}, which show, pause, resume and clear one queue, and
+ * set its capacity and limits. The routes are at the end of the file.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -13,17 +14,17 @@
 #include "server/sampler.h"
 #include "server/scan.h"
 
-/* Writes `served`. Copies the sampler's counts and returns true if the queue is too large to count
- * in a request. */
+/* Uses the cached data of the sampler (sampler.h). Writes whether a worker serves the queue. If the
+ * queue is too large to count in a request, also copies its cached counts and returns true. */
 static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
 {
     jobq__sampler *sampler = request->server->sampler;
     const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
-    const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->segment);
+    const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->path_parameter);
     const bool is_large = snapshot->is_store_up && sample && sample->has_stats &&
                           sample->stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 
-    jobq__write_served(request->json, snapshot, request->segment);
+    jobq__write_served(request->json, snapshot, request->path_parameter);
     if (is_large)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));
     jobq__sampler_unlock(sampler);
@@ -32,7 +33,7 @@ static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
 
 static int write_limits(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     jobq__json *json = request->json;
     jobq_limits *limits;
     size_t count;
@@ -40,6 +41,7 @@ static int write_limits(jobq__request *request)
 
     if (rc < 0)
         return rc;
+
     count = jobq_limits_count(limits);
     jobq__json_open(json, "limits", '[');
     for (size_t i = 0; i < count && i < JOBQ__API_MAX_ITEMS; i++) {
@@ -47,6 +49,7 @@ static int write_limits(jobq__request *request)
         jobq_limit_fields(jobq_limits_get(limits, i), JOBQ__JSON_FIELDS(json));
         jobq__json_close(json, '}');
     }
+
     jobq__json_close(json, ']');
     jobq__json_bool(json, "limits_complete", count <= JOBQ__API_MAX_ITEMS);
     jobq_limits_free(limits);
@@ -55,7 +58,7 @@ static int write_limits(jobq__request *request)
 
 static int get_queue(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     jobq_limits *pauses = NULL;
     int64_t stats[JOBQ_STATS];
     int rc;
@@ -70,26 +73,29 @@ static int get_queue(jobq__request *request)
         rc = jobq_queue_paused_queues(request->queue, &pauses);
     if (rc < 0)
         return rc;
+
     jobq_stats_fields(name, strlen(name), stats, JOBQ__JSON_FIELDS(request->json));
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
     jobq_limits_free(pauses);
     return write_limits(request);
 }
 
+/* Reads which of the queue's jobs a pause or limit applies to. Without parameters, that is all. */
 static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
 {
-    *out = (jobq_selector){
-        jobq__request_string(request, "group"), jobq__request_string(request, "name"),
-        jobq__request_string(request, "tag"), jobq__request_string(request, "arg")};
-    return jobq__api_resolve_name(request, request->segment, use, &out->name);
+    *out = (jobq_selector){.group = jobq__request_string(request, "group"),
+                           .name = jobq__request_string(request, "name"),
+                           .tag = jobq__request_string(request, "tag"),
+                           .arg = jobq__request_string(request, "arg")};
+    return jobq__api_resolve_name(request, request->path_parameter, use, &out->name);
 }
 
 static int pause_queue(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     int64_t ttl_ms = 0;
     jobq_selector jobs;
-    int rc = jobq__request_duration(request, "ttl", 0, &ttl_ms);
+    int rc = jobq__request_duration(request, "ttl", /* min_ms */ 0, &ttl_ms);
 
     if (rc == 0)
         rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs);
@@ -99,9 +105,11 @@ static int pause_queue(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
+/* With `all`, this first ends the pause of all queues. JOBQ_EINCOMPLETE means that another pause
+ * remains in force. */
 static int resume_queue(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     jobq_selector jobs;
     bool all = false;
     int rc = jobq__request_bool(request, "all", &all);
@@ -123,9 +131,10 @@ static int stop_at_deadline(void *deadline_ms, int64_t deleted)
     return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
 }
 
+/* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`. */
 static int clear_queue(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     int64_t deadline_ms = jobq__api_deadline();
     jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline_ms};
     int rc = jobq__request_bool(request, "without_undo", &action.without_undo);
@@ -140,7 +149,7 @@ static int clear_queue(jobq__request *request)
 
 static int set_capacity(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     int64_t capacity = 0;
 
     if (jobq__request_required(request, "value") < 0 ||
@@ -153,7 +162,7 @@ static int set_capacity(jobq__request *request)
 static int set_limit(jobq__request *request)
 {
     static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
     jobq_selector jobs;
     int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs) : JOBQ_ENOMEM;
@@ -173,15 +182,18 @@ static int set_limit(jobq__request *request)
 
 static int remove_limit(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     jobq_selector jobs;
-    int rc = read_selector(request, JOBQ_NAME_FOR_LIMIT_REMOVAL, &jobs);
+    const int rc = read_selector(request, JOBQ_NAME_FOR_LIMIT_REMOVAL, &jobs);
+    int removed;
 
-    rc = rc < 0 ? rc : jobq_queue_remove_limit(request->queue, name, strlen(name), jobs);
-    if (rc == 0)
+    if (rc < 0)
+        return rc;
+    removed = jobq_queue_remove_limit(request->queue, name, strlen(name), jobs);
+    if (removed == 0)
         return jobq__request_fail(request, 404, "not_found", "queue \"%s\" has no such limit",
                                   name);
-    return jobq__api_reply_ok(request, rc);
+    return jobq__api_reply_ok(request, removed);
 }
 
 const jobq__route jobq__api_queue_routes[] = {

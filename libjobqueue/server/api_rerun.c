@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that rerun a job or retry it with edited arguments.
+ * The HTTP handlers that rerun a finished job as a new job, or retry a job with edited arguments.
+ * api_jobs.c has their routes. New arguments are sent in the body:
+ *
+ *     {"arguments": "{\"user\": 42}"}
  */
 #include <jobqueue/sys/rerun.h>
 
@@ -17,6 +20,8 @@ static const char *refusal_of(int rc)
     return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
 }
 
+/* Tells the dashboard whether it can offer to rerun and edit the job. A refusal is the reason why
+ * it cannot, or null. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
 {
     char *arguments = NULL;
@@ -44,66 +49,70 @@ typedef struct {
 static bool read_edit(jobq_reader *body, jobq_edit *edit)
 {
     static const char key[] = "arguments";
-    jobq_token t;
+    jobq_token token;
 
-    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_MAP || t.as.count > 1)
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_MAP || token.as.count > 1)
         return false;
-    if (t.as.count == 0)
+    if (token.as.count == 0)
         return true;
-    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_STR || t.as.text.n != strlen(key) ||
-        memcmp(t.as.text.p, key, strlen(key)) != 0)
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR ||
+        token.as.text.n != strlen(key) || memcmp(token.as.text.p, key, strlen(key)) != 0)
         return false;
-    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_STR)
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR)
         return false;
-    *edit = (jobq_edit){.json = t.as.text.p, .json_length = t.as.text.n};
+    *edit = (jobq_edit){.json = token.as.text.p, .json_length = token.as.text.n};
     return true;
 }
 
-static int begin(jobq__request *request, edit_request *r)
+static int read_edit_request(jobq__request *request, edit_request *input)
 {
     if (request->body_length > 0) {
-        if (!(r->body = jobq_reader_new()))
+        input->body = jobq_reader_new();
+        if (!input->body)
             return jobq__error_nomem();
-        jobq_reader_open(r->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
-        if (!read_edit(r->body, &r->edit))
+        jobq_reader_open(input->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
+        if (!read_edit(input->body, &input->edit))
             return jobq__request_fail(request, 400, "invalid_argument",
                                       "the body must be {\"arguments\": \"JSON in a string\"}");
     }
-    if (r->edit.json && request->server->options.hide_payloads)
+    if (input->edit.json && request->server->options.hide_payloads)
         return jobq__request_fail(request, 409, "conflict", "%s", hidden_refusal);
-    return jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment),
-                                  &r->job);
+    return jobq_queue_find_recent(request->queue, request->path_parameter,
+                                  strlen(request->path_parameter), &input->job);
 }
 
-static int finish(jobq__request *request, edit_request *r, int rc)
+/* Frees the input, and turns a refusal by the library into a 409 reply. */
+static int finish_edit_request(jobq__request *request, edit_request *input, int rc)
 {
     if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)
         rc = jobq__request_fail(request, 409, "conflict", "%s", refusal_of(rc));
-    jobq_info_free(r->job);
-    jobq_reader_free(r->body);
+    jobq_info_free(input->job);
+    jobq_reader_free(input->body);
     return rc;
 }
 
 int jobq__api_rerun(jobq__request *request)
 {
     char id[JOBQ_ID_SIZE];
-    edit_request r = {0};
-    int rc = begin(request, &r);
+    edit_request input = {0};
+    int rc = read_edit_request(request, &input);
 
-    if (rc == 0 && (rc = jobq_queue_rerun(request->queue, r.job, &r.edit, id)) == 0)
+    if (rc == 0)
+        rc = jobq_queue_rerun(request->queue, input.job, &input.edit, id);
+    if (rc == 0)
         jobq__json_string(request->json, "id", id);
-    return finish(request, &r, rc);
+    return finish_edit_request(request, &input, rc);
 }
 
 int jobq__api_retry_edited(jobq__request *request, unsigned flags)
 {
-    edit_request r = {0};
+    edit_request input = {0};
     int rc;
 
     if (jobq__request_string(request, "step"))
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "step cannot be combined with edited arguments; use fresh");
-    rc = begin(request, &r);
-    rc = rc < 0 ? rc : jobq_queue_retry_edited(request->queue, r.job, &r.edit, flags);
-    return jobq__api_reply_ok(request, finish(request, &r, rc));
+    rc = read_edit_request(request, &input);
+    rc = rc < 0 ? rc : jobq_queue_retry_edited(request->queue, input.job, &input.edit, flags);
+    return jobq__api_reply_ok(request, finish_edit_request(request, &input, rc));
 }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers for schedules. The store keeps schedules by queue, so the list visits the queues in
- * turn until its deadline. Its position is "QUEUE,N": the first N schedules of QUEUE were listed.
+ * The HTTP handlers that list, pause, resume and run schedules (recurring jobs).
+ *
+ * The store keeps schedules by queue, so the list visits the queues in turn until its deadline. The
+ * cursor for the next request is "QUEUE,N": the first N schedules of QUEUE were listed.
  */
 #include <jobqueue/schedule.h>
 
@@ -15,7 +17,8 @@ enum { NEXT_RUNS = 5, QUEUE_SIZE = 129 };
 typedef struct {
     char queue[QUEUE_SIZE];
     size_t listed;
-    int room; /* how many more schedules fit into the reply */
+    int room;      /* how many more schedules fit into the reply */
+    bool has_more; /* the reply is full or the deadline has passed, and schedules may remain */
 } list_position;
 
 /* Computes the runs after the next one. jobq_queue_next_runs would read each schedule again.
@@ -52,10 +55,9 @@ static void write_schedule(jobq__json *json, const jobq_schedule_info *schedule)
     jobq__json_close(json, '}');
 }
 
-/* Returns 1 if the queue has more schedules than fit, 0 or an error code. */
+/* Writes as many of the queue's remaining schedules as fit into the reply. */
 static int write_queue(jobq__request *request, const char *name, list_position *position)
 {
-    const jobq_schedule_info *schedule;
     jobq_schedules *schedules;
     const int rc = jobq_queue_schedules(request->queue, name, strlen(name), &schedules);
 
@@ -65,16 +67,17 @@ static int write_queue(jobq__request *request, const char *name, list_position *
         snprintf(position->queue, sizeof(position->queue), "%s", name);
         position->listed = 0;
     }
-    while ((schedule = jobq_schedules_at(schedules, position->listed)) && position->room > 0) {
-        write_schedule(request->json, schedule);
+
+    while (position->room > 0 && jobq_schedules_at(schedules, position->listed)) {
+        write_schedule(request->json, jobq_schedules_at(schedules, position->listed));
         position->listed++;
         position->room--;
     }
+    position->has_more = jobq_schedules_at(schedules, position->listed) != NULL;
     jobq_schedules_free(schedules);
-    return schedule ? 1 : 0;
+    return 0;
 }
 
-/* Returns like write_queue, and also 1 at the deadline. */
 static int write_all_queues(jobq__request *request, list_position *position)
 {
     const int64_t deadline_ms = jobq__api_deadline();
@@ -84,14 +87,17 @@ static int write_all_queues(jobq__request *request, list_position *position)
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < count && rc == 0; i++) {
+
+    for (size_t i = 0; i < count && !position->has_more; i++) {
         if (strcmp(names[i], position->queue) < 0)
             continue;
         rc = write_queue(request, names[i], position);
-        if (rc == 0 && i + 1 < count && jobq__api_is_past(deadline_ms)) {
+        if (rc < 0)
+            break;
+        if (!position->has_more && i + 1 < count && jobq__api_is_past(deadline_ms)) {
             snprintf(position->queue, sizeof(position->queue), "%s", names[i + 1]);
             position->listed = 0;
-            rc = 1;
+            position->has_more = true;
         }
     }
     jobq_names_free(names, count);
@@ -126,13 +132,13 @@ static int list_schedules(jobq__request *request)
     rc = name ? write_queue(request, name, &position) : write_all_queues(request, &position);
     jobq__json_close(request->json, ']');
     snprintf(next, sizeof(next), "%s,%zu", position.queue, position.listed);
-    jobq__json_string(request->json, "next", rc > 0 ? next : NULL);
-    return rc < 0 ? rc : 0;
+    jobq__json_string(request->json, "next", position.has_more ? next : NULL);
+    return rc;
 }
 
 static int pause_schedule(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
 
     return jobq__api_reply_ok(request,
                               jobq_queue_pause_schedule(request->queue, name, strlen(name)));
@@ -140,7 +146,7 @@ static int pause_schedule(jobq__request *request)
 
 static int resume_schedule(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
 
     return jobq__api_reply_ok(request,
                               jobq_queue_resume_schedule(request->queue, name, strlen(name)));
@@ -148,7 +154,7 @@ static int resume_schedule(jobq__request *request)
 
 static int run_schedule(jobq__request *request)
 {
-    const char *name = request->segment;
+    const char *name = request->path_parameter;
     char id[JOBQ_ID_SIZE];
     const int rc = jobq_queue_run_schedule(request->queue, name, strlen(name), id);
 

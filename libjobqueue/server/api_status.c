@@ -23,13 +23,14 @@ static int get_info(jobq__request *request)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-static void write_worker(jobq__json *json, const jobq_worker_info *w)
+static void write_worker(jobq__json *json, const jobq_worker_info *worker)
 {
     jobq__json_open(json, NULL, '{');
-    jobq_worker_fields(w, JOBQ__JSON_FIELDS(json));
-    jobq__json_limit(json, "memory", w->memory_bytes);
+    jobq_worker_fields(worker, JOBQ__JSON_FIELDS(json));
+    jobq__json_limit(json, "memory", worker->memory_bytes);
     jobq__json_open(json, "jobs", '[');
-    for (const jobq_running_job *job = w->jobs; job < w->jobs + w->job_count; job++) {
+    for (const jobq_running_job *job = worker->jobs; job < worker->jobs + worker->job_count;
+         job++) {
         jobq__json_open(json, NULL, '{');
         jobq__json_string(json, "id", job->id);
         jobq__json_string(json, "name", jobq_display_name(job->name));
@@ -51,7 +52,7 @@ static int write_pauses(jobq__request *request)
     return rc;
 }
 
-/* The position is the number of workers that were already listed. */
+/* The cursor (`after` and `next`) is the number of workers that were already listed. */
 static int list_workers(jobq__request *request)
 {
     const int limit = jobq__api_limit(request);
@@ -64,10 +65,14 @@ static int list_workers(jobq__request *request)
 
     if (limit < 0 || jobq__request_int(request, "after", 0, INT32_MAX, &listed) < 0)
         return JOBQ_EINVAL;
-    if ((rc = jobq_queue_workers(request->queue, &workers)) < 0)
+
+    rc = jobq_queue_workers(request->queue, &workers);
+    if (rc < 0)
         return rc;
+
     total = jobq_workers_count(workers);
     end = (size_t)listed + (size_t)limit;
+
     jobq__json_open(json, "workers", '[');
     for (size_t i = (size_t)listed; i < end && i < total; i++)
         write_worker(json, jobq_workers_get(workers, i));
@@ -82,22 +87,24 @@ static int list_workers(jobq__request *request)
 static int pause_worker(jobq__request *request)
 {
     int64_t ttl_ms = 0;
-    int rc = jobq__request_duration(request, "ttl", 0, &ttl_ms);
+    int rc = jobq__request_duration(request, "ttl", /* min_ms */ 0, &ttl_ms);
 
     if (rc == 0)
-        rc = jobq_queue_pause_worker(request->queue, request->segment, ttl_ms,
+        rc = jobq_queue_pause_worker(request->queue, request->path_parameter, ttl_ms,
                                      jobq__request_attribution(request));
     return jobq__api_reply_ok(request, rc);
 }
 
 static int resume_worker(jobq__request *request)
 {
-    return jobq__api_reply_ok(request, jobq_queue_resume_worker(request->queue, request->segment));
+    return jobq__api_reply_ok(request,
+                              jobq_queue_resume_worker(request->queue, request->path_parameter));
 }
 
 static int stop_worker(jobq__request *request)
 {
-    return jobq__api_reply_ok(request, jobq_queue_stop_worker(request->queue, request->segment));
+    return jobq__api_reply_ok(request,
+                              jobq_queue_stop_worker(request->queue, request->path_parameter));
 }
 
 const jobq__route jobq__api_status_routes[] = {

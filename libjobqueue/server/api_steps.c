@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that list a job's steps and send it a signal.
+ * The HTTP handlers that list a job's steps and send it a signal. A step is a named part of a job's
+ * handler whose result is stored, so that a retry skips it. A step can suspend the job until it is
+ * sent a signal, which is a named JSON value such as an approval.
  */
 #include <jobqueue/sys/step_summary.h>
 
@@ -15,6 +17,7 @@ static void write_waiting(jobq__json *json, const jobq_step_entry *step)
         jobq__json_null(json, "waiting_for");
         return;
     }
+
     jobq__json_open(json, "waiting_for", '{');
     jobq__json_string(json, "name", step->info.name);
     jobq__json_string(json, "kind", jobq_step_kind_name(step->info.kind));
@@ -34,8 +37,11 @@ static int list_steps(jobq__request *request)
 
     if (limit < 0 || jobq__request_int(request, "after", 0, INT32_MAX, &first) < 0)
         return JOBQ_EINVAL;
-    if ((rc = jobq_queue_step_summary(request->queue, request->segment, &summary)) < 0)
+
+    rc = jobq_queue_step_summary(request->queue, request->path_parameter, &summary);
+    if (rc < 0)
         return rc;
+
     total = (int64_t)summary->count;
     jobq__json_open(json, "steps", '[');
     for (int64_t i = first; i < first + limit && i < total; i++) {
@@ -44,6 +50,7 @@ static int list_steps(jobq__request *request)
         jobq__json_bool(json, "can_retry_from", summary->steps[i].can_retry_from);
         jobq__json_close(json, '}');
     }
+
     jobq__json_close(json, ']');
     snprintf(next, sizeof(next), "%" PRId64, first + limit);
     jobq__json_string(json, "next", total > first + limit ? next : NULL);
@@ -65,7 +72,8 @@ static int send_signal(jobq__request *request)
         value = (jobq_step_value){request->body, request->body_length, JOBQ_FORMAT_JSON};
     if (jobq__request_required(request, "name") < 0)
         return JOBQ_EINVAL;
-    rc = jobq_queue_signal(request->queue, request->segment, name, value,
+
+    rc = jobq_queue_signal(request->queue, request->path_parameter, name, value,
                            jobq__request_string(request, "key"));
     if (rc == JOBQ_EPAYLOAD)
         return jobq__request_fail(request, 400, "invalid_argument",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Serves the files that embed-assets.sh has embedded, or those in the directory given by --assets.
+ * Serves the dashboard's static files and the OpenAPI description. They are compiled into the
+ * library by embed-assets.sh, or read from the directory given by --assets.
  */
 #include "server/assets.h"
 
@@ -65,6 +66,7 @@ static bool write_file(const char *directory, const char *name, FILE *out)
     if (*name == '.' ||
         snprintf(buffer, sizeof(buffer), "%s/%s", directory, name) >= (int)sizeof(buffer))
         return false;
+
     file = fopen(buffer, "rb");
     if (!file)
         return false;
@@ -99,20 +101,20 @@ static void write_meta(const char *name, const char *value, size_t n, FILE *out)
 static void write_application_page(const char *page, const jobq_dashboard_request *request,
                                    FILE *out)
 {
-    size_t base = strlen(request->base_path);
+    size_t base_length = strlen(request->base_path);
 
-    while (base > 0 && request->base_path[base - 1] == '/')
-        base--;
+    while (base_length > 0 && request->base_path[base_length - 1] == '/')
+        base_length--;
     for (const char *p = page; *p; p++) {
         if (strncmp(p, "</head>", strlen("</head>")) == 0) {
-            write_meta("jobqueue-base", request->base_path, base, out);
+            write_meta("jobqueue-base", request->base_path, base_length, out);
             write_meta("csrf-header", request->csrf_header, strlen(request->csrf_header), out);
             write_meta("csrf-token", request->csrf_token, strlen(request->csrf_token), out);
         }
         if (strncmp(p, "./", 2) == 0) {
             const size_t n = strcspn(p + 2, ".");
 
-            write_escaped(request->base_path, base, out);
+            write_escaped(request->base_path, base_length, out);
             fprintf(out, "/assets/%.*s-", (int)n, p + 2);
             p += 2 + n;
         } else {
@@ -143,9 +145,11 @@ const char *jobq__assets_write(const jobq__server *server, const char *path, FIL
 
     if (!type)
         return NULL;
+
     /* A name with a slash is never looked up on disk, so a request cannot leave the directory. */
     if (server->options.assets && !strchr(file + 1, '/'))
         return write_file(server->options.assets, file + 1, out) ? type : NULL;
+
     data = find_built_in(file, &length);
     if (!data && !is_index)
         return NULL;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the background tasks (background.h) and keeps their results.
+ * Computes the replies that take too long for the server's event loop: the groups of dead jobs and
+ * the health checks. Each run of such a task has its own thread and store connection, and writes
+ * JSON into memory. The event loop keeps the latest result and sends it to every client, until it
+ * is too old or a request has changed the store. background.h documents the functions.
  */
 #include "server/background.h"
 
@@ -47,8 +50,12 @@ static void *run_handler(void *argument)
                        .hidden_fields = run->hidden_fields};
 
     run->request.json = &json;
-    run->has_failed = !json.out || run->handle(&run->request) < 0 || ferror(json.out);
-    run->has_failed |= json.out && fclose(json.out) != 0;
+    run->has_failed = true;
+    if (json.out) {
+        const bool is_written = run->handle(&run->request) >= 0 && !ferror(json.out);
+
+        run->has_failed = fclose(json.out) != 0 || !is_written;
+    }
     run->request.json = NULL;
     jobq_queue_free(run->request.queue);
     run->ended_at_ms = jobq__clock_wall_ms();
@@ -63,6 +70,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
 
     if (!run)
         return JOBQ_ENOMEM;
+
     run->started_at_ms = jobq__clock_wall_ms();
     run->handle = kinds[kind].handle;
     run->hidden_fields = jobq__api_hidden_fields(server);
@@ -118,10 +126,12 @@ void jobq__background_prepare(jobq__server *server, jobq__background_kind kind)
 {
     jobq__background_task *task = &server->tasks[kind];
 
+    if (server->embedded || !collect_run(task))
+        return;
+    if (is_younger_than(task->latest, kinds[kind].interval_ms))
+        return;
     /* If the task cannot start, requests compute their own replies. */
-    if (!server->embedded && collect_run(task) &&
-        !is_younger_than(task->latest, kinds[kind].interval_ms) &&
-        jobq__sampler_is_store_large(server->sampler))
+    if (jobq__sampler_is_store_large(server->sampler))
         start_run(server, kind);
 }
 
@@ -132,9 +142,11 @@ bool jobq__background_reply(jobq__request *request, jobq__background_kind kind)
 
     jobq__background_prepare(server, kind);
     run = server->tasks[kind].latest;
-    if (!is_younger_than(run, MAX_AGE_INTERVALS * kinds[kind].interval_ms) || run->has_failed ||
-        run->started_at_ms <= server->changed_at_ms ||
-        !jobq__sampler_is_store_large(server->sampler))
+    if (!is_younger_than(run, MAX_AGE_INTERVALS * kinds[kind].interval_ms) || run->has_failed)
+        return false;
+    if (run->started_at_ms <= server->changed_at_ms)
+        return false; /* the user would not see the effect of their action */
+    if (!jobq__sampler_is_store_large(server->sampler))
         return false;
     write_result(request, run);
     return true;
@@ -144,12 +156,17 @@ int jobq__background_await(jobq__request *request, jobq__background_kind kind)
 {
     const int64_t deadline_ms = jobq__api_deadline();
     jobq__background_task *task = &request->server->tasks[kind];
-    int rc;
+    const bool is_running = !collect_run(task);
+    const bool has_new_result =
+        is_younger_than(task->latest, COLLECT_MS) && !task->latest->was_sent;
 
-    if (collect_run(task) &&
-        (!is_younger_than(task->latest, COLLECT_MS) || task->latest->was_sent) &&
-        (rc = start_run(request->server, kind)) < 0)
-        return rc;
+    if (!is_running && !has_new_result) {
+        const int rc = start_run(request->server, kind);
+
+        if (rc < 0)
+            return rc;
+    }
+
     while (!collect_run(task)) {
         if (jobq__api_is_past(deadline_ms))
             return 0;

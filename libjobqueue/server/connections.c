@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks the open connections. evhttp does not report when it closes one, so the list holds a
+ * Limits the number, duration and buffered input of HTTP connections, so that slow or idle clients
+ * cannot exhaust the server. jobq__ev holds libevent's functions, which are loaded at run time.
+ *
+ * libevent's HTTP server (evhttp) does not report when it closes a connection, so the list holds a
  * reference to each socket object and checks whether evhttp has released it.
  */
 #include "server/connections.h"

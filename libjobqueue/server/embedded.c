@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a request that an application has received to the router (jobqueue/sys/dashboard.h).
+ * Serves the dashboard from a route of a Laravel, Symfony or Django application. The application
+ * authorizes the request and calls jobq_dashboard_handle (jobqueue/sys/dashboard.h), which passes
+ * it to the same router that `jobqueue serve` uses.
  */
 #include <jobqueue/sys/dashboard.h>
 #include <jobqueue/sys/persistent.h>
@@ -16,15 +18,19 @@ static void free_sampler(void *sampler)
     jobq__sampler_stop(sampler);
 }
 
-/* Returns NULL if out of memory. */
+/* The sampler caches the job counts (sampler.h). It is attached to the queue's connection, so that
+ * it lasts from one request to the next. Returns NULL if out of memory. */
 static jobq__sampler *find_sampler(jobq_queue *queue)
 {
     jobq__sampler *sampler = jobq_queue_attachment(queue);
 
-    if (!sampler && (sampler = jobq__sampler_new(/* is_inline */ true)) != NULL)
+    if (!sampler) {
+        sampler = jobq__sampler_new(/* is_inline */ true);
+        if (!sampler)
+            return NULL;
         jobq_queue_attach(queue, sampler, free_sampler);
-    if (sampler)
-        jobq__sampler_use_queue(sampler, queue);
+    }
+    jobq__sampler_use_queue(sampler, queue);
     return sampler;
 }
 
@@ -61,11 +67,13 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
         snprintf(target, size, "%s%s", *request->target == '/' ? "" : "/", request->target);
         complete = jobq__router_handle(&server, &http, &reply);
     }
+
     free(target);
     if (!complete) {
         free(reply.body);
         return jobq__error_nomem();
     }
+
     *reply_out =
         (jobq_dashboard_reply){.status = reply.status, .body = reply.body, .length = reply.length};
     add_header(reply_out, "Content-Type", reply.content_type);

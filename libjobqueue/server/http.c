@@ -2,6 +2,8 @@
  *
  * Runs libevent's HTTP server (evhttp), and adds the security headers to the router's replies.
  * evhttp itself answers requests that it cannot parse or that exceed its size limits.
+ *
+ * jobq__ev holds libevent's functions, which are loaded at run time (libevent.h).
  */
 #include "server/http.h"
 
@@ -31,11 +33,16 @@ typedef struct {
     jobq__connections connections;
 } event_loop;
 
+static const char *method_name(enum evhttp_cmd_type method)
+{
+    if (method == EVHTTP_REQ_GET || method == EVHTTP_REQ_HEAD)
+        return "GET";
+    return method == EVHTTP_REQ_POST ? "POST" : "";
+}
+
 static jobq__http_request read_request(struct evhttp_request *request)
 {
     const struct evkeyvalq *headers = jobq__ev.evhttp_request_get_input_headers(request);
-    const enum evhttp_cmd_type method = jobq__ev.evhttp_request_get_command(request);
-    const bool is_get = method == EVHTTP_REQ_GET || method == EVHTTP_REQ_HEAD;
     struct evbuffer *body = jobq__ev.evhttp_request_get_input_buffer(request);
     char *client = NULL;
     ev_uint16_t port;
@@ -43,7 +50,7 @@ static jobq__http_request read_request(struct evhttp_request *request)
     jobq__ev.evhttp_connection_get_peer(jobq__ev.evhttp_request_get_connection(request),
                                         (void *)&client, &port);
     return (jobq__http_request){
-        .method = is_get ? "GET" : (method == EVHTTP_REQ_POST ? "POST" : ""),
+        .method = method_name(jobq__ev.evhttp_request_get_command(request)),
         .target = jobq__ev.evhttp_request_get_uri(request),
         .client = client ? client : "unknown",
         .host = jobq__ev.evhttp_find_header(headers, "Host"),
@@ -116,6 +123,7 @@ static bool open_loop(event_loop *loop)
     loop->http = loop->base ? jobq__ev.evhttp_new(loop->base) : NULL;
     if (!loop->http)
         return false;
+
     /* The router answers an unsupported method with 405, whereas evhttp would send 501. */
     jobq__ev.evhttp_set_allowed_methods(loop->http, UINT16_MAX);
     jobq__ev.evhttp_set_max_headers_size(loop->http, MAX_HEADER_BYTES);

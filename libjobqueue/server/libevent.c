@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads libevent. It is never unloaded, because the host program may use it as well.
+ * Loads libevent when the server starts, and fills jobq__ev with its functions. Producers and
+ * workers therefore do not need it. It is never unloaded, because the host program may use it too.
  */
 #include "server/libevent.h"
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tells a developer's own requests from those of strangers (rule X7).
+ * Decides whether a request comes from the developer's own machine or network. In development, a
+ * Laravel or Symfony dashboard without an access rule is open only to such requests. The adapter
+ * calls jobq_dashboard_check_local for the peer's address and for each header.
  *
- * A tunnel connects from the local host, so the peer's address is not enough. The tunnel either
- * keeps its public name in Host, as DNS rebinding does, or adds a forwarding header. A header can
- * only cause a refusal, so it does not matter which proxies the application trusts.
+ * A tunnel such as ngrok connects from the local host, so the peer's address is not enough. The
+ * tunnel either keeps its public name in Host, as DNS rebinding does, or adds a forwarding header.
+ * A header can only cause a refusal, so it does not matter which proxies the application trusts.
  */
 #include <arpa/inet.h>
 #include <jobqueue/sys/array.h>
@@ -28,19 +30,25 @@ static const char *const local_domains[] = {".localhost", ".test",      ".local"
                                             ".internal",  ".home.arpa", ".wip",
                                             ".ddev.site", ".lndo.site", ".docksal.site"};
 
-static bool is_private_ipv4(const unsigned char *b)
+/* Accepts 0.0.0.0/8, 10.0.0.0/8, 127.0.0.0/8, 169.254.0.0/16, 172.16.0.0/12 and 192.168.0.0/16. */
+static bool is_private_ipv4(const unsigned char *bytes)
 {
-    return b[0] == 0 || b[0] == 10 || b[0] == 127 || (b[0] == 169 && b[1] == 254) ||
-           (b[0] == 172 && b[1] >= 16 && b[1] < 32) || (b[0] == 192 && b[1] == 168);
+    return bytes[0] == 0 || bytes[0] == 10 || bytes[0] == 127 ||
+           (bytes[0] == 169 && bytes[1] == 254) ||
+           (bytes[0] == 172 && bytes[1] >= 16 && bytes[1] < 32) ||
+           (bytes[0] == 192 && bytes[1] == 168);
 }
 
+/* Accepts loopback, link-local and unique local (fc00::/7) addresses, and mapped private IPv4
+ * ones. */
 static bool is_private_ipv6(const struct in6_addr *address)
 {
-    const unsigned char *b = address->s6_addr;
+    const unsigned char *bytes = address->s6_addr;
 
     if (IN6_IS_ADDR_V4MAPPED(address))
-        return is_private_ipv4(b + 12);
-    return IN6_IS_ADDR_LOOPBACK(address) || IN6_IS_ADDR_LINKLOCAL(address) || (b[0] & 0xfe) == 0xfc;
+        return is_private_ipv4(bytes + 12);
+    return IN6_IS_ADDR_LOOPBACK(address) || IN6_IS_ADDR_LINKLOCAL(address) ||
+           (bytes[0] & 0xfe) == 0xfc;
 }
 
 /* A name without a dot is "localhost", or that of a machine or container. */
@@ -76,13 +84,16 @@ static int check_items(const char *source, const char *list)
 {
     static const char separators[] = ",;=\" \t";
 
-    for (size_t n; *(list += strspn(list, separators)); list += n) {
+    list += strspn(list, separators);
+    while (*list) {
+        const size_t n = strcspn(list, separators);
         char item[JOBQ__HOST_MAX + 1] = "";
 
-        n = strcspn(list, separators);
         memcpy(item, list, n < sizeof(item) ? n : sizeof(item) - 1);
         if (n >= sizeof(item) || !is_local(item))
             return jobq__error_set(JOBQ_EINVAL, "\"%s\" (%s) is not local", item, source);
+        list += n;
+        list += strspn(list, separators);
     }
     return 0;
 }

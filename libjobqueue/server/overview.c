@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The JSON routes that are served from the sampler's snapshot: the overview, the list of queues and
- * the health check. A "minute" is a number of minutes since the Unix epoch.
+ * The HTTP handlers for the dashboard's charts and totals (/api/overview), its list of queues
+ * (/api/queues) and the health check (/health). They do not count jobs, but read the snapshot: a
+ * cached copy of all counts and metrics, which the sampler keeps up to date (sampler.h).
+ *
+ * A "minute" is a number of minutes since the Unix epoch. The backlog is the number of waiting and
+ * reserved jobs.
  */
 #include <jobqueue/error.h>
 #include <string.h>
@@ -44,15 +48,16 @@ typedef struct {
 /* Intervals start at multiples of the step, so that past points do not change between requests. */
 static period choose_period(int64_t minutes)
 {
-    period p = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
-                .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
+    period axis = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
+                   .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
 
-    p.points = minutes / p.step;
-    p.first_minute = (p.current_minute / p.step - p.points + 1) * p.step;
-    return p;
+    axis.points = minutes / axis.step;
+    axis.first_minute = (axis.current_minute / axis.step - axis.points + 1) * axis.step;
+    return axis;
 }
 
-/* Interpolates within a bucket, as Prometheus does. Returns -1 for an empty histogram. */
+/* Bucket i counts the durations up to 2^i ms. This interpolates within a bucket, as Prometheus
+ * does. Returns -1 for an empty histogram. */
 static double estimate_percentile_ms(const int64_t *buckets, double fraction)
 {
     double rank = 0, lower_ms = 0, upper_ms = 1;
@@ -61,6 +66,7 @@ static double estimate_percentile_ms(const int64_t *buckets, double fraction)
         rank += (double)buckets[i] * fraction;
     if (rank <= 0)
         return -1;
+
     for (size_t i = 0; i + 1 < JOBQ_RUN_BUCKETS; i++) {
         if (rank <= (double)buckets[i])
             return lower_ms + (upper_ms - lower_ms) * rank / (double)buckets[i];
@@ -99,20 +105,23 @@ typedef struct {
     const jobq__backlogs *backlogs;
 } series_source;
 
-/* Reads the past backlogs of the period. Those of all queues are many, and rarely change. */
-static int read_backlogs(jobq__request *request, const char *name, period p, jobq__backlogs *out)
+/* Reads the past backlogs of the queue `name`, or of all queues if that is NULL. The latter is
+ * slow, so its result is cached until the next minute. */
+static int read_backlogs(jobq__request *request, const char *name, period axis, jobq__backlogs *out)
 {
     jobq__backlogs *cached = &request->server->backlogs;
     int rc;
 
-    if (!name && cached->first_minute == p.first_minute && cached->read_in == p.current_minute) {
+    if (!name && cached->first_minute == axis.first_minute &&
+        cached->last_minute == axis.current_minute) {
         *out = *cached;
         return 0;
     }
-    out->first_minute = p.first_minute;
-    out->read_in = p.current_minute;
-    rc = jobq_queue_backlogs(request->queue, name, p.first_minute,
-                             (size_t)(p.current_minute - p.first_minute + 1), out->values);
+
+    out->first_minute = axis.first_minute;
+    out->last_minute = axis.current_minute;
+    rc = jobq_queue_backlogs(request->queue, name, axis.first_minute,
+                             (size_t)(axis.current_minute - axis.first_minute + 1), out->values);
     if (rc == 0 && !name)
         *cached = *out;
     return rc;
@@ -129,8 +138,8 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     for (size_t i = 0; i < source->count; i++)
         if (source->minutes[i].at_ms >= from_ms && source->minutes[i].at_ms <= to_ms)
             jobq__metrics_sum(&sum, &source->minutes[i]);
-    for (int64_t m = last_minute; backlog < 0 && m >= first_minute; m--)
-        backlog = source->backlogs->values[m - source->backlogs->first_minute];
+    for (int64_t minute = last_minute; backlog < 0 && minute >= first_minute; minute--)
+        backlog = source->backlogs->values[minute - source->backlogs->first_minute];
     jobq__metrics_sum(total, &sum);
 
     jobq__json_open(json, NULL, '{');
@@ -143,9 +152,9 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     jobq__json_close(json, '}');
 }
 
-/* A framework's own worker lists no queues and holds no job between two
- * jobs, so a recently finished job also counts as a sign of a worker. Blocked jobs may be waiting
- * for a limit, so for them the whole hour counts. */
+/* Whether some worker seems to take jobs from the queue. A framework's own worker lists no queues
+ * and holds no job between two jobs, so a job that finished in the last minute also counts. If no
+ * job is ready, the jobs may be waiting for a limit, so the whole hour counts. */
 static bool has_recent_work(const jobq__queue_sample *queue)
 {
     const int64_t recent_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS -
@@ -158,7 +167,8 @@ static bool has_recent_work(const jobq__queue_sample *queue)
     return queue->stats[JOBQ_STAT_RESERVED] > 0;
 }
 
-/* This is doctor's rule. */
+/* Whether jobs have waited for over a minute without any sign of a worker. `jobqueue doctor` uses
+ * the same rule. */
 static bool is_unserved(const jobq__queue_sample *queue)
 {
     return queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > JOBQ__MINUTE_MS && !queue->workers &&
@@ -178,24 +188,25 @@ void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const 
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const series_source *source, period p)
+                           const series_source *source, period axis)
 {
     jobq_metrics total = {0};
     int64_t stats[JOBQ_STATS];
     const int64_t queues = jobq__snapshot_totals(snapshot, name, stats);
 
     write_sample_time(json, snapshot);
-    jobq__json_int(json, "minutes", p.points * p.step);
-    jobq__json_seconds(json, "step", p.step * JOBQ__MINUTE_MS);
+    jobq__json_int(json, "minutes", axis.points * axis.step);
+    jobq__json_seconds(json, "step", axis.step * JOBQ__MINUTE_MS);
     jobq__json_open(json, "unserved", '[');
     for (size_t i = 0; i < snapshot->count; i++)
         if (is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
     jobq__json_open(json, "series", '[');
-    for (int64_t first = p.first_minute; first <= p.current_minute; first += p.step)
-        write_point(json, source, first, first + p.step - 1,
-                    first + p.step > p.current_minute ? stats[JOBQ_STAT_BACKLOG] : -1, &total);
+    for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step)
+        write_point(json, source, first, first + axis.step - 1,
+                    first + axis.step > axis.current_minute ? stats[JOBQ_STAT_BACKLOG] : -1,
+                    &total);
     jobq__json_close(json, ']');
 
     jobq__json_open(json, "totals", '{');
@@ -220,7 +231,7 @@ static int get_overview(jobq__request *request)
     jobq_metrics *list = NULL;
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
-    period p;
+    period axis;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = jobq__request_minutes(request, &minutes);
@@ -232,19 +243,20 @@ static int get_overview(jobq__request *request)
      * takes the same time however many jobs it has. */
     if (rc == 0 && name)
         rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &list, &count);
-    p = choose_period(minutes);
-    rc = rc < 0 ? rc : read_backlogs(request, name, p, &backlogs);
+    axis = choose_period(minutes);
+    rc = rc < 0 ? rc : read_backlogs(request, name, axis, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
         jobq_metrics_free(list);
         return rc;
     }
+
     snapshot = lock_snapshot(request);
     if (snapshot) {
         const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
         const series_source one = {list, count, &backlogs};
 
-        write_overview(request->json, snapshot, name, name ? &one : &all, p);
+        write_overview(request->json, snapshot, name, name ? &one : &all, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
         jobq__sampler_unlock(request->server->sampler);
     }
@@ -270,6 +282,7 @@ static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
             done += queue->last_hour[i].done;
             failed += queue->last_hour[i].failed;
         }
+
     jobq__json_open(json, NULL, '{');
     jobq_stats_fields(queue->name, strlen(queue->name), queue->stats, JOBQ__JSON_FIELDS(json));
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
@@ -301,11 +314,15 @@ static int list_queues(jobq__request *request)
             (search && !jobq__str_icontains(queue->name, strlen(queue->name), search)))
             continue;
         total++;
-        if ((after && strcmp(queue->name, after) <= 0) || ++remaining > limit)
+        if (after && strcmp(queue->name, after) <= 0)
+            continue;
+        remaining++;
+        if (remaining > limit)
             continue;
         write_queue(request->json, snapshot, queue);
         last = queue->name;
     }
+
     jobq__json_close(request->json, ']');
     jobq__json_int(request->json, "total", total);
     jobq__json_string(request->json, "next", remaining > limit ? last : NULL);

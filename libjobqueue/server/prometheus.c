@@ -84,6 +84,7 @@ static void print_histogram(FILE *out, const char *metric, const jobq__queue_sam
         total += buckets[i];
     if (total == 0)
         return;
+
     for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++) {
         cumulative += buckets[i];
         begin_sample(out, metric, "_bucket", queue);
@@ -94,6 +95,7 @@ static void print_histogram(FILE *out, const char *metric, const jobq__queue_sam
             fputs("+Inf", out);
         fprintf(out, "\"} %" PRId64 "\n", cumulative);
     }
+
     begin_sample(out, metric, "_sum", queue);
     fprintf(out, "} %" PRId64 ".%06" PRId64 "\n", sum_us / 1000000, sum_us % 1000000);
     begin_sample(out, metric, "_count", queue);
@@ -172,6 +174,7 @@ static void print_store(FILE *out, const jobq__snapshot *snapshot)
                 snapshot->errors);
     if (snapshot->sampled_at_ms == 0)
         return;
+
     print_duration(out, "sample_age_seconds", "Time since the last complete sample began.",
                    jobq__clock_wall_ms() - snapshot->sampled_at_ms);
     print_duration(out, "sample_duration_seconds", "How long the last complete sample took.",

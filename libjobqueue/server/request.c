@@ -159,8 +159,8 @@ int jobq__request_duration(jobq__request *request, const char *name, int64_t min
 
     if (!text)
         return 0;
-    if (!jobq__duration_parse(text, strlen(text), 1, &seconds) || seconds * 1000 < (double)min_ms ||
-        seconds > INT32_MAX)
+    if (!jobq__duration_parse(text, strlen(text), /* unit_s */ 1, &seconds) ||
+        seconds * 1000 < (double)min_ms || seconds > INT32_MAX)
         return jobq__request_fail(
             request, 400, "invalid_argument",
             "parameter \"%s\" must be a number of seconds or " JOBQ__DURATION_FORMAT
@@ -177,7 +177,7 @@ int jobq__request_minutes(jobq__request *request, int64_t *minutes)
 
     if (!text)
         return 0;
-    if (!jobq__duration_parse(text, strlen(text), 60, &n) || n < 1 || n > 24 * 60)
+    if (!jobq__duration_parse(text, strlen(text), /* unit_s */ 60, &n) || n < 1 || n > 24 * 60)
         return jobq__request_fail(
             request, 400, "invalid_argument",
             "parameter \"minutes\" must be an integer from 1 to 1440, or " JOBQ__DURATION_FORMAT

@@ -21,10 +21,10 @@ typedef struct {
     jobq_queue *queue; /* server->queue */
     /* The path segment that matched "{...}" in the route, or NULL. Like the values of parameters,
      * it is percent-decoded, not empty and contains no NUL byte, but may be invalid UTF-8. */
-    const char *segment;
+    const char *path_parameter;
     const void *body; /* may be NULL if the length is 0 */
     size_t body_length;
-    char job_name[JOBQ_JOB_NAME_SIZE]; /* the full name, if the request has a short one */
+    char job_name[JOBQ_JOB_NAME_SIZE]; /* "mail.send", if the request abbreviates it as "send" */
     const char *client;                /* as in jobq__http_request */
 
     /* The reply. The router opens the outermost JSON object before the handler runs and closes it
@@ -67,7 +67,7 @@ int jobq__request_fail_library(jobq__request *request, int rc);
 /* Returns the value of a query parameter, or NULL if it is missing or empty. */
 const char *jobq__request_string(const jobq__request *request, const char *name);
 
-/* Returns the client and the parameter `note`. */
+/* Returns who makes the change and why: the client and the parameter `note`. */
 jobq_attribution jobq__request_attribution(const jobq__request *request);
 
 /* These functions return 0, or record a 400 reply and return a negative value. */
@@ -87,7 +87,7 @@ int jobq__request_bool(jobq__request *request, const char *name,
 /* For the router: splits and decodes a query string in place. Fails like the functions above. */
 int jobq__request_parse_query(jobq__request *request, char *query);
 /* For the router: fails if a change has a parameter that `route` does not list, or an empty
- * `queue`. Ignoring a mistyped filter would apply the change to more jobs than intended. */
+ * one. Ignoring a mistyped filter would apply the change to more jobs than intended. */
 int jobq__request_check_change(jobq__request *request, const jobq__route *route);
 
 #endif

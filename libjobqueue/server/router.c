@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Checks a request, finds its route or static file, runs the handler and logs changes.
+ *
+ * It serves both `jobqueue serve` and a dashboard that is embedded in an application. The latter
+ * skips the checks of the token, host and origin, because the application has authorized the
+ * request. A change is a POST. The reply is built in memory, so that an error can replace it.
  */
 #include "server/router.h"
 
@@ -54,7 +58,7 @@ typedef struct {
     char target[MAX_TARGET_BYTES + 1]; /* a copy that is split and decoded in place */
     char *path, *query;                /* the path does not include the prefix */
     bool is_change;
-} exchange;
+} http_call;
 
 static void add_header(jobq__http_reply *reply, const char *name, const char *value)
 {
@@ -62,28 +66,30 @@ static void add_header(jobq__http_reply *reply, const char *name, const char *va
     snprintf(reply->header_value, sizeof(reply->header_value), "%s", value);
 }
 
-static int split_target(exchange *x)
+static int split_target(http_call *call)
 {
-    const jobq__server *server = x->request.server;
-    const size_t length = strlen(x->http->target), prefix = strlen(server->prefix);
+    const jobq__server *server = call->request.server;
+    const size_t length = strlen(call->http->target), prefix = strlen(server->prefix);
 
     if (length > MAX_TARGET_BYTES)
-        return jobq__request_fail(&x->request, 414, "limit", "the URL is longer than %d bytes",
+        return jobq__request_fail(&call->request, 414, "limit", "the URL is longer than %d bytes",
                                   MAX_TARGET_BYTES);
-    if (x->http->target[0] != '/')
-        return jobq__request_fail(&x->request, 400, "invalid_argument",
+    if (call->http->target[0] != '/')
+        return jobq__request_fail(&call->request, 400, "invalid_argument",
                                   "the request target must be a path that starts with \"/\"");
-    memcpy(x->target, x->http->target, length + 1);
-    x->query = x->target + strcspn(x->target, "?");
-    if (*x->query)
-        *x->query++ = '\0';
-    x->path = x->target + prefix;
-    if (strncmp(x->target, server->prefix, prefix) != 0 || (*x->path && *x->path != '/'))
-        return jobq__request_fail(&x->request, 404, "not_found", "all paths start with %s/",
+    memcpy(call->target, call->http->target, length + 1);
+    call->query = call->target + strcspn(call->target, "?");
+    if (*call->query)
+        *call->query++ = '\0';
+    call->path = call->target + prefix;
+    if (strncmp(call->target, server->prefix, prefix) != 0 || (*call->path && *call->path != '/'))
+        return jobq__request_fail(&call->request, 404, "not_found", "all paths start with %s/",
                                   server->prefix);
     return 0;
 }
 
+/* A placeholder in the pattern, as in "/api/jobs/{id}/retry", matches one non-empty path
+ * segment. */
 static bool matches(const char *pattern, const char *path)
 {
     const size_t start = strcspn(pattern, "{");
@@ -115,38 +121,38 @@ static const jobq__route *find_route(const char *method, const char *path)
 
 /* The segment is decoded after matching, so that a name may contain an encoded slash. Web servers
  * and frameworks decode or reject those, so the embedded page encodes "/" and "%" twice. */
-static int decode_segment(exchange *x, const jobq__route *route)
+static int decode_segment(http_call *call, const jobq__route *route)
 {
     const size_t start = strcspn(route->path, "{");
-    char *segment = x->path + start;
+    char *segment = call->path + start;
 
     if (!route->path[start])
         return 0;
     segment[strcspn(segment, "/")] = '\0';
     if (!jobq__percent_decode(segment) ||
-        (x->request.server->embedded && !jobq__percent_decode(segment)))
-        return jobq__request_fail(&x->request, 400, "invalid_argument",
+        (call->request.server->embedded && !jobq__percent_decode(segment)))
+        return jobq__request_fail(&call->request, 400, "invalid_argument",
                                   "the path has an invalid %%XX escape or a NUL byte");
-    x->request.segment = segment;
+    call->request.path_parameter = segment;
     return 0;
 }
 
-static int require_method(exchange *x, const char *method)
+static int require_method(http_call *call, const char *method)
 {
-    if (strcmp(x->http->method, method) == 0)
+    if (strcmp(call->http->method, method) == 0)
         return 0;
-    add_header(x->reply, "Allow", strcmp(method, "GET") == 0 ? "GET, HEAD" : method);
-    return jobq__request_fail(&x->request, 405, "method_not_allowed", "this path requires %s",
+    add_header(call->reply, "Allow", strcmp(method, "GET") == 0 ? "GET, HEAD" : method);
+    return jobq__request_fail(&call->request, 405, "method_not_allowed", "this path requires %s",
                               method);
 }
 
-static int require_token(exchange *x)
+static int require_token(http_call *call)
 {
-    if (x->request.server->embedded ||
-        jobq__access_has_token(x->request.server, x->http->authorization))
+    if (call->request.server->embedded ||
+        jobq__access_has_token(call->request.server, call->http->authorization))
         return 0;
-    add_header(x->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
-    return jobq__request_fail(&x->request, 401, "unauthorized",
+    add_header(call->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
+    return jobq__request_fail(&call->request, 401, "unauthorized",
                               "the access token is missing or wrong; send it in the header "
                               "\"Authorization: Bearer TOKEN\"");
 }
@@ -155,46 +161,48 @@ static int require_token(exchange *x)
 static const char *find_queue_name(const jobq__request *request, const jobq__route *route)
 {
     if (strncmp(route->path, "/api/queues/", strlen("/api/queues/")) == 0)
-        return request->segment;
+        return request->path_parameter;
     return jobq__request_string(request, "queue");
 }
 
 /* Returns 0 if the handler may run, or records an error reply. */
-static int check_request(exchange *x, const jobq__route *route)
+static int check_request(http_call *call, const jobq__route *route)
 {
-    jobq__request *request = &x->request;
+    jobq__request *request = &call->request;
 
-    if ((!route->no_token && require_token(x) < 0) || require_method(x, route->method) < 0)
+    if ((!route->no_token && require_token(call) < 0) || require_method(call, route->method) < 0)
         return JOBQ_EINVAL;
-    x->is_change = strcmp(route->method, "POST") == 0;
-    if (x->is_change && request->server->options.read_only)
+
+    call->is_change = strcmp(route->method, "POST") == 0;
+    if (call->is_change && request->server->options.read_only)
         return jobq__request_fail(request, 403, "read_only",
                                   request->server->embedded
                                       ? "your access is read-only"
                                       : "the server was started with --read-only");
-    if (decode_segment(x, route) < 0 || jobq__request_parse_query(request, x->query) < 0)
+    if (decode_segment(call, route) < 0 || jobq__request_parse_query(request, call->query) < 0)
         return JOBQ_EINVAL;
-    if (x->is_change && jobq__request_check_change(request, route) < 0)
+    if (call->is_change && jobq__request_check_change(request, route) < 0)
         return JOBQ_EINVAL;
     if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)
         return JOBQ_EINVAL;
     return 0;
 }
 
-static int run_route(exchange *x, const jobq__route *route)
+static int run_route(http_call *call, const jobq__route *route)
 {
-    jobq__request *request = &x->request;
+    jobq__request *request = &call->request;
     int rc;
 
-    if (check_request(x, route) < 0)
+    if (check_request(call, route) < 0)
         return JOBQ_EINVAL;
-    x->reply->content_type = route->content_type ? route->content_type : json_type;
+
+    call->reply->content_type = route->content_type ? route->content_type : json_type;
     if (!route->content_type)
         *request->json = jobq__json_begin(request->out);
     request->json->hidden_fields = jobq__api_hidden_fields(request->server);
     rc = route->handle(request);
     /* A request that fails may still have made a part of its change. */
-    if (x->is_change) {
+    if (call->is_change) {
         request->server->changed_at_ms = jobq__clock_wall_ms();
         jobq__sampler_note_change(request->server->sampler, find_queue_name(request, route));
     }
@@ -206,51 +214,58 @@ static int run_route(exchange *x, const jobq__route *route)
 }
 
 /* The dashboard uses relative URLs, which only work if the prefix ends with a slash. */
-static int redirect_to_dashboard(exchange *x)
+static int redirect_to_dashboard(http_call *call)
 {
-    x->request.status = 302;
-    x->reply->content_type = "text/plain";
-    x->reply->header_name = "Location";
-    snprintf(x->reply->header_value, sizeof(x->reply->header_value), "%s/",
-             x->request.server->prefix);
+    call->request.status = 302;
+    call->reply->content_type = "text/plain";
+    call->reply->header_name = "Location";
+    snprintf(call->reply->header_value, sizeof(call->reply->header_value), "%s/",
+             call->request.server->prefix);
     return 0;
 }
 
-static int dispatch(exchange *x)
+static int dispatch(http_call *call)
 {
-    const bool is_embedded = x->request.server->embedded != NULL;
+    const bool is_embedded = call->request.server->embedded != NULL;
     const jobq__route *route;
+    bool is_api;
 
-    if ((!is_embedded &&
-         jobq__access_check_site(&x->request, x->http->host, x->http->origin) < 0) ||
-        split_target(x) < 0)
+    if (!is_embedded &&
+        jobq__access_check_site(&call->request, call->http->host, call->http->origin) < 0)
         return JOBQ_EINVAL;
-    if (!*x->path)
-        return redirect_to_dashboard(x);
-    route = find_route(x->http->method, x->path);
-    /* /metrics and /health describe a server process. */
-    if (route && (!is_embedded || strncmp(x->path, "/api/", strlen("/api/")) == 0))
-        return run_route(x, route);
-    if (strncmp(x->path, "/api/", strlen("/api/")) == 0 && require_token(x) < 0)
+    if (split_target(call) < 0)
         return JOBQ_EINVAL;
-    x->reply->content_type = jobq__assets_write(x->request.server, x->path, x->request.out);
-    if (!x->reply->content_type)
-        return jobq__request_fail(&x->request, 404, "not_found", "there is nothing at this path");
-    return require_method(x, "GET");
+    if (!*call->path)
+        return redirect_to_dashboard(call);
+
+    route = find_route(call->http->method, call->path);
+    is_api = strncmp(call->path, "/api/", strlen("/api/")) == 0;
+    /* /metrics and /health describe a server process, which an embedded dashboard lacks. */
+    if (route && (is_api || !is_embedded))
+        return run_route(call, route);
+
+    if (is_api && require_token(call) < 0)
+        return JOBQ_EINVAL;
+    call->reply->content_type =
+        jobq__assets_write(call->request.server, call->path, call->request.out);
+    if (!call->reply->content_type)
+        return jobq__request_fail(&call->request, 404, "not_found",
+                                  "there is nothing at this path");
+    return require_method(call, "GET");
 }
 
 /* The target stays percent-encoded and comes last. It cannot contain a space or a control
  * character, so a hostile name can forge neither a line nor a field. */
-static void log_change(const exchange *x)
+static void log_change(const http_call *call)
 {
-    const unsigned char *p = (const unsigned char *)x->http->target;
+    const unsigned char *p = (const unsigned char *)call->http->target;
     char target[MAX_LOGGED_BYTES + sizeof("%XX")] = "";
 
     for (size_t n = 0; *p && n < MAX_LOGGED_BYTES; p++)
         n += (size_t)snprintf(target + n, sizeof(target) - n,
                               *p > ' ' && *p < 0x7f ? "%c" : "%%%02X", *p);
-    jobq__server_report(x->request.server, JOBQ_SERVER_CHANGE, "client=%s status=%d %s %s%s",
-                        x->http->client, x->request.status, x->http->method, target,
+    jobq__server_report(call->request.server, JOBQ_SERVER_CHANGE, "client=%s status=%d %s %s%s",
+                        call->http->client, call->request.status, call->http->method, target,
                         *p ? " (truncated)" : "");
 }
 
@@ -273,6 +288,7 @@ static bool write_error(const jobq__request *request, jobq__http_reply *reply)
     out = open_memstream(&reply->body, &reply->length);
     if (!out)
         return false;
+
     json = jobq__json_begin(out);
     jobq__json_open(&json, "error", '{');
     jobq__json_string(&json, "code", request->error_code);
@@ -286,7 +302,7 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out)
 {
     jobq__json json = {0};
-    exchange x = {
+    http_call call = {
         .http = http,
         .reply = reply_out,
         .request = {.server = server, .queue = server->queue, .json = &json, .status = 200},
@@ -294,16 +310,17 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
     bool complete;
 
     *reply_out = (jobq__http_reply){0};
-    x.request.client = http->client;
-    x.request.body = http->body;
-    x.request.body_length = http->body_length;
-    x.request.out = open_memstream(&reply_out->body, &reply_out->length);
-    if (!x.request.out)
+    call.request.client = http->client;
+    call.request.body = http->body;
+    call.request.body_length = http->body_length;
+    call.request.out = open_memstream(&reply_out->body, &reply_out->length);
+    if (!call.request.out)
         return false;
-    dispatch(&x);
-    complete = close_body(x.request.out);
-    if (x.is_change && !server->embedded)
-        log_change(&x);
-    reply_out->status = x.request.status;
-    return x.request.error_code ? write_error(&x.request, reply_out) : complete;
+
+    dispatch(&call);
+    complete = close_body(call.request.out);
+    if (call.is_change && !server->embedded)
+        log_change(&call);
+    reply_out->status = call.request.status;
+    return call.request.error_code ? write_error(&call.request, reply_out) : complete;
 }

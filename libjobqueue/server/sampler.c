@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The sampler thread (sampler.h) works in rounds. A round checks that the store is up and counts
- * the queues that requests have changed. If the time budget allows, it continues with a "pass",
- * which reads the counts and the recent metrics of every queue.
+ * Keeps a snapshot of every queue's counts and metrics up to date, so that the dashboard's requests
+ * and /metrics need not count jobs (see sampler.h).
  *
- * An inline sampler runs a round during a request instead. Its pass stops at a deadline, and
- * continues in a later round.
+ * While clients use the snapshot, a thread refreshes it every two seconds. A refresh:
  *
- * Only this thread adds, removes or updates queues in the snapshot. It therefore takes the lock to
+ * 1. checks that the store is up,
+ * 2. counts the queues that requests have changed, and
+ * 3. if the time budget allows, makes a "pass": it reads the counts and metrics of every queue.
+ *
+ * The budget limits the load on the store. If a pass takes 200 ms, there is one every 10 seconds.
+ *
+ * A dashboard that is embedded in an application has no thread. Its sampler is "inline" and
+ * refreshes during a request. Its pass stops at a deadline and continues in a later request.
+ *
+ * Only the sampler adds, removes or updates queues in the snapshot. It therefore takes the lock to
  * write them but not to read them, and it never holds the lock while it uses the store.
  */
 #include "server/sampler.h"
@@ -25,7 +32,7 @@
 #include "util/process.h"
 
 enum {
-    ROUND_INTERVAL_MS = 2000,
+    REFRESH_INTERVAL_MS = 2000,
     /* Passes may take 1/50 of the time. Up to a second of unused budget is saved, so that a single
      * slow query does not freeze the dashboard of a small store. */
     BUDGET_DIVISOR = 50,
@@ -34,7 +41,7 @@ enum {
     IDLE_AFTER_MS = 2 * JOBQ__MINUTE_MS,
     /* The longest time between two passes, even if the sampler is idle or over its budget. */
     MAX_PAUSE_MS = 5 * JOBQ__MINUTE_MS,
-    /* A requested round delays requests, and with them the event loop, by at most this long. */
+    /* A requested refresh delays requests, and with them the event loop, by at most this long. */
     REQUEST_WAIT_MS = 1000,
     /* A check that takes this long to fail has run into a timeout. */
     SLOW_FAILURE_MS = 1000
@@ -43,7 +50,7 @@ enum {
 struct jobq__sampler {
     jobq_queue *queue; /* borrowed if inline */
     bool is_inline;
-    size_t next_queue; /* of the pass; not 0 between rounds if the pass has reached its deadline */
+    size_t next_queue; /* the index at which an interrupted pass continues; otherwise 0 */
     int64_t pass_started_at_ms, pass_spent_ms;
     pthread_t thread;
     pthread_mutex_t lock; /* guards all fields below */
@@ -52,13 +59,13 @@ struct jobq__sampler {
     bool is_stopping;
     bool has_changed_queues;
     bool has_timed_out; /* the last check of the store failed slowly */
-    /* Requests wait until the thread has finished the round that they asked for. */
-    uint64_t rounds_requested, rounds_served;
+    /* Requests wait until the thread has finished the refresh that they asked for. */
+    uint64_t refreshes_requested, refreshes_served;
 
     /* These times are on the monotonic clock. */
     int64_t wait_until_ms;
     int64_t active_until_ms[JOBQ__SAMPLE_QUEUES + 1]; /* for each jobq__sample_kind */
-    int64_t round_ended_ms;
+    int64_t refresh_ended_ms;
     int64_t pass_allowed_ms; /* when the budget allows the next pass */
     int64_t pass_forced_ms;  /* when the next pass is due even if idle or over budget */
 };
@@ -93,7 +100,7 @@ static bool check_store(jobq__sampler *sampler)
     return is_up;
 }
 
-/* Counts a failed read. Returns true if the store is still up, so that the round can go on. */
+/* Counts a failed read. Returns true if the store is still up, so that the refresh can go on. */
 static bool note_failure(jobq__sampler *sampler)
 {
     pthread_mutex_lock(&sampler->lock);
@@ -202,6 +209,7 @@ static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
                              /* limit */ 1, /* after */ NULL, &done);
     if (rc < 0)
         return rc;
+
     pthread_mutex_lock(&sampler->lock);
     memcpy(queue->stats, stats, sizeof(stats));
     queue->has_stats = true;
@@ -233,9 +241,9 @@ static int read_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
     return 0;
 }
 
-/* ---- rounds ---------------------------------------------------------------------------------- */
+/* ---- refreshes ------------------------------------------------------------------------------- */
 
-/* Counts the queues that requests have changed. Returns false if the round must end, because the
+/* Counts the queues that requests have changed. Returns false if the refresh must end, because the
  * store is down or the server is stopping. */
 static bool read_changed_queues(jobq__sampler *sampler)
 {
@@ -252,7 +260,8 @@ static bool read_changed_queues(jobq__sampler *sampler)
             continue;
         queue->is_changed = false;
         pthread_mutex_unlock(&sampler->lock);
-        can_continue = read_stats(sampler, queue) == 0 || note_failure(sampler);
+        if (read_stats(sampler, queue) != 0)
+            can_continue = note_failure(sampler);
         pthread_mutex_lock(&sampler->lock);
     }
     can_continue = can_continue && !sampler->is_stopping;
@@ -290,39 +299,52 @@ static bool read_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
            (read_flows(sampler) == 0 || note_failure(sampler));
 }
 
+/* Postpones the next pass by BUDGET_DIVISOR times the duration of this one, less the budget that
+ * was left unused before it, of which at most `max_saved_ms` counts. The caller holds the lock. */
+static void charge_budget(jobq__sampler *sampler, int64_t start_ms, int64_t end_ms,
+                          int64_t max_saved_ms)
+{
+    const int64_t saved_since_ms = start_ms - max_saved_ms * BUDGET_DIVISOR;
+
+    if (sampler->pass_allowed_ms < saved_since_ms)
+        sampler->pass_allowed_ms = saved_since_ms;
+    /* A forced pass runs before the budget allows it. The delays of such passes must not add up. */
+    if (sampler->pass_allowed_ms > start_ms)
+        sampler->pass_allowed_ms = start_ms;
+    sampler->pass_allowed_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
+}
+
 static void run_pass(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
-    const bool is_resumed = sampler->next_queue > 0;
-    const int64_t started_at_ms = is_resumed ? sampler->pass_started_at_ms : jobq__clock_wall_ms();
+    const bool is_first_pass = snapshot->sampled_at_ms == 0;
     const int64_t start_ms = jobq__clock_mono_ms();
-    const bool is_complete =
-        read_all_queues(sampler, sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX);
-    const int64_t end_ms = jobq__clock_mono_ms();
-    /* The requests of one screen would otherwise each count a large store again. */
-    const bool saves_budget =
-        !sampler->is_inline || !is_complete || !jobq__sampler_is_store_large(sampler);
-    const int64_t saved_since_ms =
-        start_ms - (saves_budget ? (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR : 0);
+    const int64_t deadline_ms = sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX;
+    int64_t end_ms, max_saved_ms = SAVED_BUDGET_MS;
+    bool is_complete;
 
-    sampler->pass_started_at_ms = started_at_ms;
-    sampler->pass_spent_ms = (is_resumed ? sampler->pass_spent_ms : 0) + end_ms - start_ms;
+    if (sampler->next_queue == 0) {
+        sampler->pass_started_at_ms = jobq__clock_wall_ms();
+        sampler->pass_spent_ms = 0;
+    }
+    is_complete = read_all_queues(sampler, deadline_ms);
+    end_ms = jobq__clock_mono_ms();
+    sampler->pass_spent_ms += end_ms - start_ms;
+
+    /* With saved budget, the requests of one screen would each count a large store again. */
+    if (sampler->is_inline && is_complete && jobq__sampler_is_store_large(sampler))
+        max_saved_ms = 0;
+
     pthread_mutex_lock(&sampler->lock);
-    if (is_complete || (sampler->next_queue > 0 && snapshot->sampled_at_ms == 0))
+    if (is_complete || (is_first_pass && sampler->next_queue > 0))
         snapshot->pass_ms = sampler->pass_spent_ms;
     /* The first pass is not charged, because it reads a day of history. Neither is a timeout during
      * an outage, which would delay the recovery. */
-    if (snapshot->sampled_at_ms != 0 && snapshot->is_store_up) {
-        if (sampler->pass_allowed_ms < saved_since_ms)
-            sampler->pass_allowed_ms = saved_since_ms;
-        /* The debt of a forced pass must not accumulate. */
-        if (sampler->pass_allowed_ms > start_ms)
-            sampler->pass_allowed_ms = start_ms;
-        sampler->pass_allowed_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
-    }
+    if (!is_first_pass && snapshot->is_store_up)
+        charge_budget(sampler, start_ms, end_ms, max_saved_ms);
     if (is_complete) {
         sampler->pass_forced_ms = end_ms + MAX_PAUSE_MS;
-        snapshot->sampled_at_ms = started_at_ms;
+        snapshot->sampled_at_ms = sampler->pass_started_at_ms;
     }
     pthread_mutex_unlock(&sampler->lock);
 }
@@ -333,19 +355,19 @@ static bool is_active(const jobq__sampler *sampler, int64_t now_ms)
            now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES];
 }
 
-static int64_t next_round_ms(const jobq__sampler *sampler, int64_t now_ms)
+static int64_t next_refresh_ms(const jobq__sampler *sampler, int64_t now_ms)
 {
-    if (sampler->rounds_served != sampler->rounds_requested)
+    if (sampler->refreshes_served != sampler->refreshes_requested)
         return now_ms;
     if (is_active(sampler, now_ms))
-        return sampler->round_ended_ms + ROUND_INTERVAL_MS;
+        return sampler->refresh_ended_ms + REFRESH_INTERVAL_MS;
     /* An overdue pass has failed. Nobody is waiting for it, so it is not retried sooner. */
-    return sampler->pass_forced_ms > sampler->round_ended_ms
+    return sampler->pass_forced_ms > sampler->refresh_ended_ms
                ? sampler->pass_forced_ms
-               : sampler->round_ended_ms + MAX_PAUSE_MS;
+               : sampler->refresh_ended_ms + MAX_PAUSE_MS;
 }
 
-static void run_round(jobq__sampler *sampler, bool is_pass_due)
+static void run_refresh(jobq__sampler *sampler, bool is_pass_due)
 {
     if (check_store(sampler) && read_changed_queues(sampler) && is_pass_due)
         run_pass(sampler);
@@ -358,8 +380,8 @@ static void *run_sampler(void *argument)
     pthread_mutex_lock(&sampler->lock);
     while (!sampler->is_stopping) {
         const int64_t now_ms = jobq__clock_mono_ms();
-        const int64_t due_ms = next_round_ms(sampler, now_ms);
-        const uint64_t requested = sampler->rounds_requested;
+        const int64_t due_ms = next_refresh_ms(sampler, now_ms);
+        const uint64_t requested = sampler->refreshes_requested;
         const bool is_pass_due = now_ms >= sampler->pass_forced_ms ||
                                  (now_ms >= sampler->pass_allowed_ms &&
                                   now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES]);
@@ -369,10 +391,10 @@ static void *run_sampler(void *argument)
             continue;
         }
         pthread_mutex_unlock(&sampler->lock);
-        run_round(sampler, is_pass_due);
+        run_refresh(sampler, is_pass_due);
         pthread_mutex_lock(&sampler->lock);
-        sampler->round_ended_ms = jobq__clock_mono_ms();
-        sampler->rounds_served = requested;
+        sampler->refresh_ended_ms = jobq__clock_mono_ms();
+        sampler->refreshes_served = requested;
         pthread_cond_broadcast(&sampler->condition);
     }
     pthread_mutex_unlock(&sampler->lock);
@@ -381,9 +403,9 @@ static void *run_sampler(void *argument)
 
 /* ---- the event loop's side ------------------------------------------------------------------- */
 
-static void request_round(jobq__sampler *sampler)
+static void request_refresh(jobq__sampler *sampler)
 {
-    sampler->rounds_requested++;
+    sampler->refreshes_requested++;
     sampler->wait_until_ms = jobq__clock_mono_ms() + REQUEST_WAIT_MS;
     pthread_cond_broadcast(&sampler->condition);
 }
@@ -398,7 +420,7 @@ void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
         queue->is_changed = true;
         sampler->has_changed_queues = true;
     }
-    request_round(sampler);
+    request_refresh(sampler);
     pthread_mutex_unlock(&sampler->lock);
 }
 
@@ -420,15 +442,17 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
     const int64_t now_ms = jobq__clock_mono_ms();
 
     if (sampler->is_inline) {
-        run_round(sampler, now_ms >= sampler->pass_forced_ms || now_ms >= sampler->pass_allowed_ms);
+        run_refresh(sampler,
+                    now_ms >= sampler->pass_forced_ms || now_ms >= sampler->pass_allowed_ms);
         pthread_mutex_lock(&sampler->lock);
         return &sampler->snapshot;
     }
+
     pthread_mutex_lock(&sampler->lock);
     if (now_ms >= sampler->active_until_ms[kind])
-        request_round(sampler);
+        request_refresh(sampler);
     sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
-    while (sampler->rounds_served != sampler->rounds_requested &&
+    while (sampler->refreshes_served != sampler->refreshes_requested &&
            jobq__clock_mono_ms() < sampler->wait_until_ms)
         wait_until(sampler, sampler->wait_until_ms);
     return &sampler->snapshot;
@@ -441,7 +465,7 @@ const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler)
     pthread_mutex_lock(&sampler->lock);
     if (sampler->snapshot.count > JOBQ__MANY_QUEUES) {
         if (now_ms >= sampler->active_until_ms[JOBQ__SAMPLE_QUEUES])
-            request_round(sampler);
+            request_refresh(sampler);
         sampler->active_until_ms[JOBQ__SAMPLE_QUEUES] = now_ms + IDLE_AFTER_MS;
     }
     return &sampler->snapshot;
@@ -454,10 +478,12 @@ bool jobq__sampler_is_store_large(jobq__sampler *sampler)
     bool is_large;
 
     pthread_mutex_lock(&sampler->lock);
-    is_large =
-        snapshot->is_store_up && (snapshot->count > JOBQ__MANY_QUEUES ||
-                                  (jobq__snapshot_totals(snapshot, /* name */ NULL, stats) > 0 &&
-                                   stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS));
+    is_large = snapshot->count > JOBQ__MANY_QUEUES;
+    if (!is_large) {
+        jobq__snapshot_totals(snapshot, /* name */ NULL, stats);
+        is_large = stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
+    }
+    is_large = is_large && snapshot->is_store_up;
     pthread_mutex_unlock(&sampler->lock);
     return is_large;
 }
@@ -503,7 +529,8 @@ int jobq__sampler_start(jobq__server *server)
 
     if (!sampler)
         return jobq__server_fail(server, JOBQ_ENOMEM, "cannot start the sampler: out of memory");
-    request_round(sampler);
+
+    request_refresh(sampler);
     rc = jobq_queue_clone(server->queue, &sampler->queue);
     if (rc < 0)
         rc = jobq__server_fail(server, rc, "cannot open a second connection to the store: %s",

@@ -3,6 +3,9 @@
  * The sampler is a thread with its own connection that keeps the snapshot (snapshot.h) up to date.
  * Counting a queue's jobs takes time in proportion to their number on the SQL stores, so requests
  * read the snapshot instead. The load on the store then does not depend on the number of clients.
+ *
+ * A dashboard that is embedded in an application has no threads. Its sampler is "inline": it
+ * refreshes the snapshot during the requests.
  */
 #ifndef JOBQ_SERVER_SAMPLER_H
 #define JOBQ_SERVER_SAMPLER_H

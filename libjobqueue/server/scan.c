@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Connects requests with the library's filters and scans (see scan.h).
+ * Turns a request's query parameters into a job filter and the options of a scan, which reads the
+ * matching jobs for a limited time. scan.h documents the functions.
+ *
+ * Visiting hundreds of empty queues would use up that time. A scan can therefore skip the queues
+ * that are empty according to the "sample": the cached counts of the sampler (sampler.h).
  */
 #include "server/scan.h"
 
@@ -12,17 +16,24 @@
 int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
                            const char **name)
 {
-    enum { CHANGE_BUDGET_MS = 1000 }; /* unlike a list, a change is not polled */
-    const jobq_name_lookup lookup = {
-        *name, queue, use, use == JOBQ_NAME_FOR_LIST ? JOBQ__API_BUDGET_MS : CHANGE_BUDGET_MS};
+    enum { CHANGE_BUDGET_MS = 1000 }; /* longer than for a list, which clients request repeatedly */
+    const jobq_name_lookup lookup = {.name = *name,
+                                     .queue = queue,
+                                     .use = use,
+                                     .budget_ms = use == JOBQ_NAME_FOR_LIST ? JOBQ__API_BUDGET_MS
+                                                                            : CHANGE_BUDGET_MS};
     bool is_exact = false;
-    int rc = jobq__request_bool(request, "exact_name", &is_exact);
+    const int rc = jobq__request_bool(request, "exact_name", &is_exact);
+    int resolved;
 
     if (rc < 0 || is_exact || !*name)
         return rc;
-    if ((rc = jobq_queue_resolve_name(request->queue, &lookup, request->job_name)) > 0)
+    resolved = jobq_queue_resolve_name(request->queue, &lookup, request->job_name);
+    if (resolved < 0)
+        return jobq__request_fail_library(request, resolved);
+    if (resolved)
         *name = request->job_name;
-    return rc < 0 ? jobq__request_fail_library(request, rc) : 0;
+    return 0;
 }
 
 int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
@@ -30,9 +41,10 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
     const char *size = jobq__request_string(request, "larger_than");
     int64_t older_than_ms = 0, newer_than_ms = 0;
 
-    if (jobq__request_duration(request, "older_than", 0, &older_than_ms) < 0 ||
-        jobq__request_duration(request, "newer_than", 1, &newer_than_ms) < 0)
+    if (jobq__request_duration(request, "older_than", /* min_ms */ 0, &older_than_ms) < 0 ||
+        jobq__request_duration(request, "newer_than", /* min_ms */ 1, &newer_than_ms) < 0)
         return JOBQ_EINVAL;
+
     *filter_out = (jobq_filter){.size = sizeof(jobq_filter),
                                 .queue = jobq__request_string(request, "queue"),
                                 .state = jobq__request_string(request, "state"),
@@ -75,6 +87,8 @@ jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t ex
                                .omits_payloads = true};
 }
 
+/* Replaces `name` with the next queue in alphabetical order that may have jobs in `state`, or jobs
+ * that are being retried. Returns false if there is none. */
 static bool find_sampled_queue(void *sampler, jobq_state state, bool wants_retries,
                                char name[JOBQ_SCAN_QUEUE_SIZE])
 {
@@ -115,15 +129,20 @@ int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *fi
     int64_t at_ms;
 
     /* Nothing keeps the sample of an embedded dashboard up to date between requests. */
-    if (server->embedded || filter->queue || filter->reason ||
-        (filter->state && strcmp(filter->state, "dead") == 0))
+    if (server->embedded)
         return 0;
+
+    /* These scans do not visit each queue: the store lists the dead jobs of all queues together. */
+    if (filter->queue || filter->reason || (filter->state && strcmp(filter->state, "dead") == 0))
+        return 0;
+
     snapshot = jobq__sampler_peek(server->sampler);
     at_ms =
         snapshot->is_store_up && snapshot->count > JOBQ__MANY_QUEUES ? snapshot->sampled_at_ms : 0;
     jobq__sampler_unlock(server->sampler);
     if (at_ms <= server->changed_at_ms) /* it does not show the last change by a request yet */
         return 0;
+
     options->next_queue = filter->state && strcmp(filter->state, "retrying") == 0
                               ? move_to_next_queue_with_retries
                               : move_to_next_sampled_queue;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Connects requests with the library's filters and scans (jobqueue/filter.h).
+ * Turns a request's query parameters into a job filter and the options of a scan, for the handlers
+ * that list jobs or act on many. A scan (jobqueue/filter.h) reads the matching jobs for a limited
+ * time. The reply has its cursor in `next`, which the client sends back as `after` to continue.
  */
 #ifndef JOBQ_SERVER_SCAN_H
 #define JOBQ_SERVER_SCAN_H
@@ -15,19 +17,19 @@
 
 /* These three return 0, or record an error reply and return a negative value. */
 
-/* Replaces a short job name with the full one, unless the request has `exact_name`. `queue` and
- * *name may be NULL. */
+/* Replaces a short job name ("send") with the full one ("mail.send"), unless the request has
+ * `exact_name`. `queue` and *name may be NULL. */
 int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
                            const char **name);
 /* Reads a filter, and leaves its name as it is. */
 int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out);
 /* Reads the filter of a list, and resolves its name. */
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out);
-/* Returns the options for one request's part of a scan, which continues at the parameter
- * `after`. */
+/* Returns the options for one request's part of a scan. `expected` is the number of jobs that the
+ * caller will read, or 0 if that is not known. */
 jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t expected);
-/* If there are many queues, makes the scan skip those in which the sampler saw no jobs of a state.
- * Returns the time of the sample, or 0 if it is not used. */
+/* If there are many queues, makes the scan skip those that had no jobs of a state when the sampler
+ * (sampler.h) last counted them. Returns the time of that count, or 0 if it is not used. */
 int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *filter,
                              jobq_scan_options *options);
 /* Writes `scanned`, `complete` and `next`. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts the server: validates the options, opens the listening socket and runs the event loop.
+ * Starts `jobqueue serve`, the HTTP server of the dashboard, the JSON API and /metrics: validates
+ * the options, opens the listening socket and runs the event loop.
  */
 #include "server/server.h"
 
@@ -54,6 +55,7 @@ static int check_options(const jobq__server *server)
                                      options->allowed_hosts[i]);
     if (!options->assets)
         return 0;
+
     snprintf(text, sizeof(text), "%s/index.html", options->assets);
     if (access(text, R_OK) != 0)
         return jobq__server_fail(server, JOBQ_ECONF, "--assets: cannot read \"%s\": %s", text,
@@ -109,15 +111,17 @@ static int set_token(jobq__server *server, const struct addrinfo *address)
 /* Returns the socket or an error code. Stores the port that the system has chosen in `address`. */
 static int open_listener(const jobq__server *server, struct addrinfo *address)
 {
+    enum { LISTEN_BACKLOG = 128 };
     const int on = 1;
     int fd = socket(address->ai_family, SOCK_STREAM, 0), error;
 
     if (fd >= 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) == 0 &&
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0 &&
-        bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, 128) == 0 &&
+        bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, LISTEN_BACKLOG) == 0 &&
         getsockname(fd, address->ai_addr, &address->ai_addrlen) == 0)
         return fd;
+
     error = errno;
     if (fd >= 0)
         close(fd);
@@ -148,6 +152,7 @@ static int serve(jobq__server *server, struct addrinfo *address)
 
     if (listener < 0)
         return listener;
+
     rc = jobq__sampler_start(server);
     if (rc < 0) {
         close(listener);
@@ -165,6 +170,7 @@ int jobq_server_run(jobq_queue *queue, const jobq_server_options *options)
     struct addrinfo *address = NULL;
     int rc;
 
+    /* The caller may have been compiled with an older, shorter version of the struct. */
     memcpy(&server.options, options,
            options->size < sizeof(server.options) ? options->size : sizeof(server.options));
     if (!server.options.listen)
@@ -172,6 +178,7 @@ int jobq_server_run(jobq_queue *queue, const jobq_server_options *options)
     if (set_prefix(&server) < 0 || check_options(&server) < 0 ||
         resolve_address(&server, &address) < 0)
         return JOBQ_ECONF;
+
     rc = set_token(&server, address);
     if (rc == 0)
         rc = jobq__libevent_load(&server);

@@ -28,9 +28,9 @@ typedef struct {
     jobq__background_run *running, *latest; /* either may be NULL */
 } jobq__background_task;
 
-/* The result of jobq_queue_backlogs. Minutes are counted from the Unix epoch. */
+/* The number of unfinished jobs in each minute of a period, from jobq_queue_backlogs. */
 typedef struct {
-    int64_t first_minute, read_in; /* the latter is also the last minute */
+    int64_t first_minute, last_minute; /* counted from the Unix epoch */
     int64_t values[24 * 60];
 } jobq__backlogs;
 
@@ -40,11 +40,11 @@ typedef struct {
     const jobq_dashboard_request *embedded; /* NULL in `jobqueue serve` */
     jobq__sampler *sampler;
     jobq__background_task tasks[JOBQ__BACKGROUND_KINDS];
-    int64_t changed_at_ms;      /* when a request last changed the store, on the sampler's clock */
-    jobq__backlogs backlogs;    /* of all queues, as last read */
-    jobq_history history;       /* of all queues; cached only if there are many */
-    int64_t history_expires_ms; /* monotonic */
-    char token[JOBQ__TOKEN_MAX + 1];   /* padded with NUL bytes */
+    int64_t changed_at_ms;           /* when a request last changed the store, on the wall clock */
+    jobq__backlogs backlogs;         /* of all queues, as last read */
+    jobq_history history;            /* of all queues; cached only if there are many */
+    int64_t history_expires_ms;      /* monotonic */
+    char token[JOBQ__TOKEN_MAX + 1]; /* padded with NUL bytes */
     char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
     char listen_host[JOBQ__HOST_MAX + 1];
 } jobq__server;

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintains the snapshot of all queues (snapshot.h). Nothing here uses the store or takes a lock.
+ * Updates the snapshot, the server's cached copy of every queue's counts and metrics (snapshot.h),
+ * with what sampler.c has read. Nothing here uses the store or takes a lock.
+ *
+ * The store keeps metrics by minute, and the latest minutes are read repeatedly while they still
+ * grow. Only the increase since the previous read is added to the totals.
  */
 #include "server/snapshot.h"
 
@@ -43,6 +47,8 @@ static jobq__queue_sample *create_queue(const jobq__snapshot *snapshot, const ch
     return queue;
 }
 
+/* Merges two sorted lists: known queues keep their data, new ones are added, and the rest is
+ * freed. */
 int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms)
 {
     jobq__queue_sample **queues = calloc(count + 1, sizeof(jobq__queue_sample *));
@@ -50,6 +56,7 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
 
     if (!queues)
         return JOBQ_ENOMEM;
+
     /* The store's order may depend on its collation. */
     qsort(names, count, sizeof(*names), compare_names);
     for (size_t i = 0; i < count; i++) {
@@ -59,8 +66,10 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
             queues[kept] = snapshot->queues[old++];
         else
             queues[kept] = create_queue(snapshot, names[i]);
-        kept += queues[kept] != NULL;
+        if (queues[kept])
+            kept++;
     }
+
     while (old < snapshot->count)
         free(snapshot->queues[old++]);
     free(snapshot->queues);
@@ -76,17 +85,21 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
     for (size_t i = 0; i < snapshot->count; i++)
         snapshot->queues[i]->workers = 0;
     snapshot->has_unlisted_queues = false;
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        snapshot->has_unlisted_queues |= !jobq_workers_get(workers, i)->queues[0] &&
-                                         jobq_workers_get(workers, i)->state == JOBQ_WORKER_RUNNING;
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        for (size_t k = 0; jobq_workers_get(workers, i)->queues[k]; k++) {
-            jobq__queue_sample *queue =
-                jobq__snapshot_find(snapshot, jobq_workers_get(workers, i)->queues[k]);
 
-            if (queue && jobq_workers_get(workers, i)->state == JOBQ_WORKER_RUNNING)
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        const jobq_worker_info *worker = jobq_workers_get(workers, i);
+
+        if (worker->state != JOBQ_WORKER_RUNNING)
+            continue;
+        if (!worker->queues[0])
+            snapshot->has_unlisted_queues = true;
+        for (size_t k = 0; worker->queues[k]; k++) {
+            jobq__queue_sample *queue = jobq__snapshot_find(snapshot, worker->queues[k]);
+
+            if (queue)
                 queue->workers++;
         }
+    }
 }
 
 int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out)
@@ -102,10 +115,10 @@ int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, 
             continue;
         queues++;
         for (int stat = 0; stat < JOBQ_STATS; stat++)
-            if (stat != JOBQ_STAT_OLDEST_READY_AGE_MS)
-                stats_out[stat] += stat == JOBQ_STAT_CAPACITY ? 0 : queue->stats[stat];
-            else if (queue->stats[stat] > stats_out[stat])
-                stats_out[stat] = queue->stats[stat];
+            if (stat != JOBQ_STAT_OLDEST_READY_AGE_MS && stat != JOBQ_STAT_CAPACITY)
+                stats_out[stat] += queue->stats[stat];
+        if (queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS])
+            stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     }
     return queues;
 }
@@ -145,8 +158,9 @@ void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
     sum->wait_sum_us += part->wait_sum_us;
 }
 
-/* Returns the element for the minute `at_ms`, or NULL if a later minute has replaced it. */
-static jobq_metrics *claim_minute(jobq_metrics *ring, int64_t length, int64_t at_ms)
+/* Returns the ring buffer's element for the minute `at_ms`, after clearing it if it held an earlier
+ * minute. Returns NULL if a later minute has replaced it. */
+static jobq_metrics *ring_element(jobq_metrics *ring, int64_t length, int64_t at_ms)
 {
     jobq_metrics *element = &ring[at_ms / JOBQ__MINUTE_MS % length];
 
@@ -166,7 +180,7 @@ static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
                          const jobq_metrics *current)
 {
     const int64_t minute = current->at_ms / JOBQ__MINUTE_MS;
-    jobq_metrics *previous = claim_minute(queue->open_minutes, JOBQ__OPEN_MINUTES, current->at_ms);
+    jobq_metrics *previous = ring_element(queue->open_minutes, JOBQ__OPEN_MINUTES, current->at_ms);
     jobq_metrics increase = *current, *sum;
 
     if (!previous)
@@ -178,7 +192,7 @@ static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
     subtract_values(&increase.wait_sum_us, &previous->wait_sum_us, 1);
     *previous = *current;
 
-    sum = claim_minute(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);
+    sum = ring_element(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);
     if (sum)
         jobq__metrics_sum(sum, &increase);
     /* Counters start at 0. If they included the history, Prometheus would take it for new activity
