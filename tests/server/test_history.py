@@ -57,6 +57,13 @@ def test_completed_jobs_are_listed_and_counted_by_name(dsn, queue, server):
     assert api.request("GET", "names", sort="colour").status == 400
 
 
+def test_long_jobs_that_were_fetched_together_keep_their_group(dsn, queue):
+    ids = {queue.push("report", group="shop:1") for _ in range(3)}
+    options = ["--exec=sleep 2", "--processes=3", "--prefetch=3", "--stop-when-empty"]
+    subprocess.run([PROGRAM, "work", f"--dsn={dsn}", *options], check=True)
+    assert {job.id for job in queue.jobs(state="done", group="shop:1")} == ids
+
+
 def test_backlog_history_comes_from_the_store(dsn, queue, serve):
     """A worker records the backlog, even of a paused queue. A later server shows it."""
     queue.push("job", queue="a")

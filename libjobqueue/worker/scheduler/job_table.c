@@ -385,13 +385,16 @@ void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflig
 
     if (!private_batch)
         return;
-    /* After the start, only the header and the body are read from the record. */
+    /* After the start, only these fields are read from the record. */
     copy = jobq_batch_add(&private_batch->batch);
     if (copy) {
         copy->header = jobq_batch_copy(&private_batch->batch, record->header.p, record->header.n);
         copy->body = jobq_batch_copy(&private_batch->batch, record->body.p, record->body.n);
+        copy->priority = record->priority;
+        if (record->group.p)
+            copy->group = jobq_batch_copy(&private_batch->batch, record->group.p, record->group.n);
     }
-    if (!copy || !copy->header.p || !copy->body.p) {
+    if (!copy || !copy->header.p || !copy->body.p || (record->group.p && !copy->group.p)) {
         jobq__jobs_release_batch(scheduler, private_batch);
         return;
     }
