@@ -549,6 +549,19 @@ static void test_scripts_are_limited_to_the_slot(void **state)
     assert_error_contains("slot");
 }
 
+static void test_script_that_misuses_a_key_leaves_it_intact(void **state)
+{
+    jobq_push item = job_item("a", "q");
+    jobq_statement guard = {.text = TEXT("local key = KEYS[1] .. 'mine' redis.call('SET', key, 1) "
+                                         "return redis.call('LPUSH', key, 1)")};
+
+    (void)state;
+    item.guard = &guard;
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
+    guard.text = TEXT("return redis.call('GET', KEYS[1] .. 'mine') == '1'");
+    assert_int_equal(push_item(&item), 0);
+}
+
 /* rule N5: diagnostics check every master. */
 static void test_diagnose_server_settings(void **state)
 {
@@ -760,6 +773,7 @@ int main(void)
         cmocka_unit_test(test_configuration_errors),
         cmocka_unit_test(test_connections_use_tls),
         cmocka_unit_test(test_scripts_are_limited_to_the_slot),
+        cmocka_unit_test(test_script_that_misuses_a_key_leaves_it_intact),
         cmocka_unit_test(test_diagnose_server_settings),
         cmocka_unit_test(test_unrelated_master_is_not_needed),
         cmocka_unit_test(test_frozen_master_is_replaced_while_connecting),

@@ -18,7 +18,8 @@ local function restrict_to_slot(queue)
         return ...
     end
     return setmetatable({
-        call = function(...) return call(check_keys(...)) end,
+        -- Not call(), whose repairs would rename a key that the code has merely misused.
+        call = function(...) return redis.call(check_keys(...)) end,
         pcall = function(...) return redis.pcall(check_keys(...)) end,
     }, {__index = redis})
 end
