@@ -2,10 +2,12 @@
  *
  * Cancels one job, for jobq_queue_cancel and for cancelled flows (chains, batches and graphs).
  *
- * A waiting job becomes dead, and a running job is asked to stop. If the job has run steps that
- * must be compensated (it has "pending undos"), a worker first runs those; see
- * steps/request_undo.h. A job's steps are stored as its attachments, so a job without attachments
- * has no undos.
+ * A waiting job becomes dead, and a running job is asked to stop.
+ *
+ * A handler can divide its work into "steps", whose results the store keeps with the job as
+ * "attachments". A step can have an "undo", a function that compensates it, such as the refund of a
+ * charge. A job with such steps must not simply become dead: a worker first runs its undos
+ * (steps/request_undo.h). A job without attachments has no steps, and therefore nothing to undo.
  */
 #include "orchestration/cancel.h"
 
@@ -32,7 +34,8 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
                                      .died_at_ms = jobq__clock_wall_ms()};
 
     params->id = jobq__arena_slice(arena, record->id.p, record->id.n);
-    /* If the job has stored its first step since it was read, it may need to be undone instead. */
+    /* A job that had no steps when it was read may store one before it is cancelled. This makes the
+     * store report such a job as not found, so that the caller can read it again. */
     params->skip_with_attachments = !record->has_attachments;
     params->reason = JOBQ__REASON_CANCELLED;
     params->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
@@ -55,14 +58,21 @@ int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n
         jobs[i].history = jobq__slice(history.p, history.n);
     rc = jobq__store_cancel_many(store, jobs, n);
     jobq__buf_free(&history);
-    /* A job with steps may have begun one with an undo between being read and being cancelled. */
-    for (size_t i = 0; i < n && rc == 0; i++)
-        if (jobs[i].result == 0 && !jobs[i].skip_with_attachments)
+
+    /* A job that already had steps may have begun one with an undo since it was read. That undo
+     * must still run, although the job is now dead. */
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        const bool was_cancelled = jobs[i].result == 0;
+        const bool had_steps = !jobs[i].skip_with_attachments;
+
+        if (was_cancelled && had_steps)
             rc = jobq__undo_if_cancelled(store, jobs[i].id);
+    }
     return rc;
 }
 
-/* Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
+/* Reads the job params->id into `batch`, and completes `params` from it. Returns 0 or an error
+ * code, which is JOBQ_ENOTFOUND for an unknown id or an internal job. */
 static int load_and_prepare(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
                             jobq_batch *batch, jobq_cancel_params *params)
 {
@@ -73,6 +83,8 @@ static int load_and_prepare(jobq__store *store, jobq_slice queue, int64_t keep_d
         return rc;
     if (!record || jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
+    /* With skip_locked, the store answers alike for a locked job and for one that has ended. Ruling
+     * out the latter here lets try_cancel tell them apart. */
     if (params->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
         return JOBQ_ENOTFOUND;
     params->deletes &= !jobq__job_was_attempted(&record->counters);
@@ -89,27 +101,32 @@ jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
     return job;
 }
 
-static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params params,
-                  int64_t keep_dead_ms, jobq__cancelled_job *job_out)
+/* Reads the job and cancels it. Returns JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if a worker must first
+ * stop or undo the job, or an error code. */
+static int try_cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params params,
+                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
     jobq_batch batch = {0};
+    int undo_result = JOBQ__UNDO_NOT_NEEDED;
     int rc = load_and_prepare(store, queue, keep_dead_ms, &batch, &params);
 
     if (rc == 0) {
         *job_out = jobq__cancelled_job_of(batch.first);
-        rc = jobq__cancel_by_undoing(store, batch.first, params.hard, params.skip_locked);
+        undo_result = jobq__cancel_by_undoing(store, batch.first, params.hard, params.skip_locked);
+        if (undo_result < 0)
+            rc = undo_result;
+        else if (undo_result == JOBQ__UNDO_NOT_NEEDED)
+            rc = jobq__cancel_prepared(store, &params, 1);
     }
-    if (rc == JOBQ__UNDO_NOT_NEEDED)
-        rc = jobq__cancel_prepared(store, &params, 1);
     jobq__batch_free(&batch);
 
     if (rc < 0)
         return rc;
-    if (rc == JOBQ__UNDO_REQUESTED || rc == JOBQ__UNDO_IN_PROGRESS)
+    if (undo_result == JOBQ__UNDO_REQUESTED || undo_result == JOBQ__UNDO_IN_PROGRESS)
         return JOBQ_CANCEL_PENDING;
     if (params.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
         return params.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
-    if (params.result == JOBQ_EEXISTS) /* the job is running */
+    if (params.result == JOBQ_EEXISTS) /* the store's code for a job that is running */
         return JOBQ_CANCEL_PENDING;
     return JOBQ_CANCELLED;
 }
@@ -118,10 +135,11 @@ int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool h
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
     const jobq_cancel_params params = {.id = id, .hard = hard};
-    const int rc = cancel(store, queue, params, keep_dead_ms, job_out);
+    const int rc = try_cancel(store, queue, params, keep_dead_ms, job_out);
 
-    /* The job may have stored its first step since it was read. */
-    return rc == JOBQ_ENOTFOUND ? cancel(store, queue, params, keep_dead_ms, job_out) : rc;
+    /* The store also reports a job as not found if it has stored its first step since it was read
+     * (see jobq__cancel_prepare). A second try sees that step. */
+    return rc == JOBQ_ENOTFOUND ? try_cancel(store, queue, params, keep_dead_ms, job_out) : rc;
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
@@ -130,5 +148,5 @@ int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, boo
     const jobq_cancel_params params = {
         .id = id, .hard = hard, .deletes = may_delete, .skip_locked = true};
 
-    return cancel(store, queue, params, keep_dead_ms, job_out);
+    return try_cancel(store, queue, params, keep_dead_ms, job_out);
 }

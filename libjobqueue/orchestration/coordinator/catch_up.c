@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator (round.h) from an API call, instead of waiting for a worker to run it. For
- * example, a call that lists jobs must first apply the "deferred" pushes, which applications have
- * committed in their own transactions but which are not jobs yet (deferred.h).
+ * Runs the coordinator from an API call, instead of waiting for a worker to run it. The coordinator
+ * is the code that applies a queue's limits, schedules and flows, in iterations called "rounds"
+ * (round.h).
+ *
+ * It also applies "deferred" pushes: an application has committed them in its own database
+ * transaction, but they are not jobs yet (deferred.h). A call that lists jobs, for example, must
+ * catch up first, or it would miss those.
  */
 #include "orchestration/coordinator/catch_up.h"
 
@@ -26,7 +30,8 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
 
         if (is_caught_up || jobq__clock_mono_ms() >= until_ms)
             break;
-        /* Another process has locked this queue, or one for which this queue has messages. */
+        /* An immediate round would achieve nothing if another process has locked this queue, or if
+         * the remaining work is not due yet, such as the retry of a message to another queue. */
         if (!round.committed || round.status.due_at_ms > round.now_ms)
             jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
     }
@@ -34,8 +39,9 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
     return round.found_lock;
 }
 
-/* The coordinator is not told when blocked jobs are deleted. It learns that a group is empty only
- * by trying to make its jobs ready, so these rounds ask for as many jobs as possible. */
+/* The coordinator keeps state for each group of jobs that share a limit, and is not told when the
+ * waiting ("blocked") jobs of a group are deleted. It learns that a group is empty only by trying
+ * to make its jobs ready, so these rounds ask for as many jobs as possible. */
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + DROP_GROUPS_TIMEOUT_MS;
@@ -44,10 +50,12 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
     jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);
     while (jobq__clock_mono_ms() < until_ms) {
+        /* If blocked jobs remain, the round would make them ready although no worker wants them. */
         if (jobq__store_counts(store, queue, &counts) != 0 || counts.blocked != 0)
             break;
         if (jobq__coordinator_run_round(store, &round) != 0 || !round.committed)
             break;
+        /* A round that found nothing to do has no groups left to examine. */
         if (round.added == 0 && !round.unfinished && !round.has_skipped_jobs)
             break;
     }
@@ -56,6 +64,9 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
+/* Catches up with `queue`, or with all queues if queue.p is NULL, where something is deferred. If a
+ * locked job is in the way, it tries again, at most `lock_retries` times for all queues together.
+ * Returns 0 or an error code. */
 static int apply_deferred(jobq__store *store, jobq_slice queue, int lock_retries)
 {
     jobq_batch queues = {0};
@@ -88,7 +99,7 @@ int jobq__deferred_await(jobq__store *store, jobq_slice queue)
     return apply_deferred(store, queue, JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS);
 }
 
-static bool has_unique_job(const jobq_exchange *fetch, jobq_slice queue)
+static bool has_fetched_unique_job(const jobq_exchange *fetch, jobq_slice queue)
 {
     for (const jobq_record *record = fetch->out->first; record; record = record->next)
         if (record->unique.p && jobq__slice_equal(record->queue, queue))
@@ -97,20 +108,22 @@ static bool has_unique_job(const jobq_exchange *fetch, jobq_slice queue)
 }
 
 /* Returns 1 if a fetched job has a unique key and its queue has deferred pushes, one of which could
- * replace it. Otherwise returns 0 or an error code. It usually needs no query. */
+ * replace it. Otherwise returns 0 or an error code. */
 static int may_be_replaced(jobq__store *store, const jobq_exchange *fetch)
 {
     jobq_batch queues = {0};
-    bool is_due = false;
+    bool must_query = false;
     int rc;
 
+    /* A deferred push makes a round due, which the fetch has reported. That usually saves the query
+     * below. */
     for (size_t i = 0; fetch->status && i < fetch->queue_count; i++)
-        is_due |= jobq__round_has_work(&fetch->status[i], /* demand */ 0, /* min_priority */ 0,
-                                       fetch->now_ms) &&
-                  has_unique_job(fetch, fetch->queues[i]);
-    rc = is_due ? jobq__store_deferred_queues(store, &queues) : 0;
+        must_query |= jobq__round_has_work(&fetch->status[i], /* demand */ 0, /* min_priority */ 0,
+                                           fetch->now_ms) &&
+                      has_fetched_unique_job(fetch, fetch->queues[i]);
+    rc = must_query ? jobq__store_deferred_queues(store, &queues) : 0;
     for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
-        rc = has_unique_job(fetch, record->queue);
+        rc = has_fetched_unique_job(fetch, record->queue);
     jobq__batch_free(&queues);
     return rc;
 }
@@ -118,20 +131,22 @@ static int may_be_replaced(jobq__store *store, const jobq_exchange *fetch)
 int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
 {
     jobq_exchange again = *fetch;
-    const int is_outdated = may_be_replaced(store, fetch);
+    const int replaceable = may_be_replaced(store, fetch);
     int rc;
 
-    if (is_outdated <= 0)
-        return is_outdated;
+    if (replaceable <= 0)
+        return replaceable;
+    /* Running the job could use outdated arguments, so all fetched jobs go back to their queues. */
     rc = jobq__return_jobs(store, fetch, /* queue_flags */ 0);
     if (rc < 0)
         return rc;
 
-    /* The second exchange only fetches. The first has already stored the outcomes of jobs. */
+    /* An "exchange" is one store call that both reports on earlier jobs and fetches new ones. The
+     * first call has made those reports, so the second one only fetches. */
     fetch->out->first = fetch->out->last = NULL;
     fetch->out->count = again.settle_count = again.running_count = 0;
     memset(again.status, 0, again.queue_count * sizeof(*again.status));
-    rc = jobq__deferred_apply(store, jobq__slice(NULL, 0));
+    rc = jobq__deferred_apply(store, /* all queues */ jobq__slice(NULL, 0));
     if (rc >= 0)
         rc = jobq__store_exchange(store, &again);
     fetch->now_ms = again.now_ms;

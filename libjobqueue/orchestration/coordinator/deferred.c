@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes and signals that an application makes inside its own database transaction.
+ * Pushes and signals that an application makes inside its own database transaction. A signal is a
+ * named value that is sent to a job, which can wait for it.
  *
  * Checking a unique key or delivering a signal there would lock rows until the application commits.
  * The operation is therefore deferred: the transaction only inserts a message into the queue's
- * journal (its event log). After the commit, a round of the coordinator (round.h) applies it.
+ * journal (its event log). The coordinator, which reads the journal in iterations called "rounds"
+ * (round.h), applies the message after the commit.
  *
- * This file encodes and applies those messages. Their first byte tells a push from a signal.
+ * This file encodes and applies those messages. Their first byte, the "owner", tells pushes and
+ * signals from each other and from the messages of other modules.
  */
 #include "orchestration/coordinator/deferred.h"
 
@@ -40,6 +43,7 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, JOBQ__OWNER_SIGNALS);
+    /* The token is an idempotency key for the delivery. It must not be 0, which means none. */
     jobq__encode_int(out, token ? token : (int64_t)(jobq__rng_u64() | 1));
     jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1));
     jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
@@ -50,26 +54,29 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
 
 /* ---- in a round ------------------------------------------------------------------------------ */
 
-static bool is_for(const jobq_journal_entry *entry, jobq__owner owner)
+static bool is_message_for(const jobq_journal_entry *entry, jobq__owner owner)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
 
     return entry->kind == JOBQ_JOURNAL_MESSAGE && jobq__decode_byte(&in) == owner;
 }
 
+/* Stops before the first signal that follows a push. The push may create the signal's job, which
+ * exists only after this round has committed. */
 size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count)
 {
     bool has_push = false;
 
     for (size_t i = 0; i < count; i++) {
-        if (has_push && is_for(&entries[i], JOBQ__OWNER_SIGNALS))
+        if (has_push && is_message_for(&entries[i], JOBQ__OWNER_SIGNALS))
             return i;
-        has_push |= is_for(&entries[i], JOBQ__OWNER_PUSHES);
+        has_push |= is_message_for(&entries[i], JOBQ__OWNER_PUSHES);
     }
     return count;
 }
 
-static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
+/* Decodes a push and adds it to the round's commit. Its delay counts from `pushed_at_ms`. */
+static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
 {
     jobq_push push;
 
@@ -85,10 +92,11 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
     if (push.delay_ms > 0)
         push.at_ms = pushed_at_ms + push.delay_ms;
     push.delay_ms = 0;
-    push.fresh_id = false;
+    push.fresh_id = false; /* the store must check that the id is unused */
 
-    /* The message was copied from another store, and this driver cannot replace a job in a commit.
-     * Repeating a replacement is harmless. */
+    /* A driver that never defers pushes cannot replace a job as part of a commit. It can still meet
+     * such a message, if the queue was copied from another store. The job is then pushed
+     * separately. If the round fails and repeats the replacement, that is harmless. */
     if (push.on_duplicate == JOBQ_DUPLICATE_REPLACE &&
         !jobq__store_driver(txn->store)->deferred_queues) {
         jobq__txn_fail(txn, jobq__store_push(txn->store, &push, 1));
@@ -97,14 +105,17 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
         return;
     }
 
-    /* The producer can no longer be told of a rejection, so the capacity is ignored. With must_fit,
- * a job that is too large for the server fails the commit, and its message is kept. */
-    push.ignore_capacity = txn->commit.must_fit = true;
+    /* The producer can no longer be told of a rejection, so the queue's capacity is ignored. */
+    push.ignore_capacity = true;
+    /* A job that is too large for the server must fail the commit, so that its message is kept. */
+    txn->commit.must_fit = true;
+    /* The round must not hang if an application has locked the job that is to be replaced. */
     txn->commit.no_wait = true;
     jobq__txn_push(txn, &push);
 }
 
-/* The delivery is not part of the round's commit. The token makes a repetition harmless. */
+/* Decodes a signal and delivers it at once, outside the round's commit. If that commit fails, the
+ * next round delivers it again, and the duplicate is recognized by its token. */
 static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
 {
     const int64_t token = jobq__decode_int(in);
@@ -137,10 +148,10 @@ size_t jobq__deferred_run(const jobq__round *round)
         const jobq_journal_entry *entry = &round->entries[i];
         jobq__decoder in = jobq__decoder_of(entry->data);
 
-        jobq__decode_byte(&in);
-        if (is_for(entry, JOBQ__OWNER_PUSHES)) {
-            add_push(round->txn, &in, entry->mark);
-        } else if (is_for(entry, JOBQ__OWNER_SIGNALS)) {
+        jobq__decode_byte(&in); /* skips the owner */
+        if (is_message_for(entry, JOBQ__OWNER_PUSHES)) {
+            apply_push(round->txn, &in, /* pushed_at_ms */ entry->mark);
+        } else if (is_message_for(entry, JOBQ__OWNER_SIGNALS)) {
             deliver_signal(round->txn, &in);
             signals++;
         }

@@ -2,10 +2,13 @@
  *
  * Pushes and signals that an application makes inside its own database transaction.
  *
- * Looking for a duplicate or delivering a signal would lock rows until the application commits. Its
- * transaction therefore only inserts a message into the journal of the job's queue, and a round of
- * the coordinator applies that after the commit. The entry's `id` is that of the job, which tells
- * it from other messages, and its `mark` is the store's time at the insert.
+ * Looking for a duplicate job, or delivering a signal (a named value for which a job can wait),
+ * would lock rows until the application commits. Its transaction therefore only inserts a message
+ * into the journal (the event log) of the job's queue. After the commit, the coordinator applies
+ * the message in its next iteration, or "round" (round.h).
+ *
+ * In the journal entry, `id` is the job's id, and `mark` is the store's time at the insert. Other
+ * messages have no id.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
@@ -16,7 +19,8 @@
 
 /* These replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. */
 int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
-/* A `token` of 0 is replaced by a random one. */
+/* `token` is an idempotency key: a job receives only one signal with it. Pass 0 for a random
+ * one. */
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
                                  jobq_step_value value, int64_t token);
 

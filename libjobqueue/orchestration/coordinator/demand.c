@@ -9,8 +9,17 @@
  * - Must a fetched job be blocked instead of started? Producers do not know the limits, so a job
  *   can be ready although a limit or pause applies to it.
  *
- * A blocked job waits in a "lane": the jobs of one group that match the same limits of job names,
- * tags and arguments. Those are its "selectors", and the suffix of its name (limits/selectors.h).
+ * Other terms:
+ *
+ * - A "round" is one iteration of the coordinator.
+ * - An "exchange" is the store call that fetches jobs and "settles" earlier ones, which means that
+ *   it stores what becomes of them.
+ * - A "group" is a set of jobs that share limits, such as those of one customer. Its jobs are
+ *   blocked from their push on. A job without a group joins a hidden default group when it is first
+ *   blocked.
+ * - A "selector" is a job name, tag or argument that has a limit or pause (limits/selectors.h).
+ * - A "lane" has the jobs of one group that match the same selectors. Its name is the group with
+ *   those selectors as a suffix. The field `group` of a job holds that name.
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -27,7 +36,7 @@ struct jobq__hold {
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)
 {
     const jobq_record *record = exchange->out->first;
-    size_t total = 0;
+    size_t total_fetched = 0;
 
     /* The records are in the order of their queues. */
     for (size_t i = 0; i < exchange->queue_count; i++) {
@@ -42,14 +51,19 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
             out[i].to_block +=
                 !record->admission && jobq__job_must_block(record, exchange->status[i].flags);
         }
-        total += out[i].fetched;
-        /* A queue that could not fill the fetch admits enough jobs for the next two. Otherwise it
-         * admits one per job without a group, so that those cannot starve the groups. */
-        if (total < exchange->want)
+        total_fetched += out[i].fetched;
+        /* If the fetch is not full yet, this queue has run out of ready jobs, so enough are
+         * admitted for two more fetches. Otherwise, one is admitted for each fetched job that
+         * needed no admission, so that a stream of those cannot starve the blocked jobs. Under a
+         * limit of the whole queue, there are no such jobs. */
+        if (total_fetched < exchange->want)
             out[i].demand = 2 * exchange->want;
         else if (!(exchange->status[i].flags & JOBQ_QUEUE_LIMITED))
             out[i].demand = out[i].unadmitted;
-        if (total >= exchange->want && last && !jobq__group_is_visible(last->group))
+
+        /* If a job without a group has filled the fetch, more of its priority may be ready. A job
+         * of a lower priority could not start before them, so it should not be admitted. */
+        if (total_fetched >= exchange->want && last && !jobq__group_is_visible(last->group))
             out[i].min_priority = last->priority;
     }
 }
@@ -57,19 +71,23 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {
-    /* The last round left this priority in the flags. Every admitted job has at least this
-     * priority. Unless it is 0, every job that could be admitted has a lower one. */
-    const int boundary = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT;
+    /* The high bits of the flags are a min_priority for which the last round left nothing to do, or
+     * 0. If they are 5, all admitted jobs have a priority of at least 5, and all that could still
+     * be admitted have less. Only a lower min_priority then lets a round admit a job, and only a
+     * higher one lets it revoke an admission (block the job again). */
+    const int handled_priority = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT;
     const bool is_due = status->due_at_ms > 0 && status->due_at_ms <= now_ms;
     const bool may_admit = demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE &&
-                           (boundary == 0 || min_priority < boundary);
-    const bool may_revoke = status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > boundary;
+                           (handled_priority == 0 || min_priority < handled_priority);
+    const bool may_revoke =
+        status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > handled_priority;
 
     return is_due || may_admit || may_revoke;
 }
 
-/* A job may start if no pause covers it, and it was admitted under every selector that it matches.
- * The rules may have changed since its admission. */
+/* Whether a fetched job that matches `selectors` must not start. That is so if it is paused, or if
+ * its lane lacks one of the selectors, because it has then not been counted towards that limit.
+ * This also applies to admitted jobs, since the rules may have changed. */
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
                     const jobq_record *record, jobq_slice selectors)
 {
@@ -81,7 +99,8 @@ static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
     return jobq__group_is_paused(txn, rules, jobq__lane_group(record->group));
 }
 
-static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, jobq_slice selectors)
+static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *record,
+                         jobq_slice selectors)
 {
     const jobq_slice lane = jobq__lane_name(txn, jobq__slice_text(JOBQ__DEFAULT_GROUP), selectors);
     struct jobq__hold *hold = jobq_batch_alloc(fetched, sizeof(*hold));
@@ -92,24 +111,26 @@ static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, j
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
-static void match_queue(jobq__txn *txn, jobq_batch *fetched)
+/* Sets `hold` in the fetched jobs of the transaction's queue that must not start. If the queue's
+ * rules are unreadable, none may start. */
+static void mark_held_jobs(jobq__txn *txn, jobq_batch *fetched)
 {
     jobq__shared_rules rules;
-    bool is_loaded = false, is_readable = false;
+    bool are_rules_loaded = false, are_rules_readable = false;
 
     for (jobq_record *record = fetched->first; record && !txn->error; record = record->next) {
         jobq_slice selectors;
 
         if (!jobq__slice_equal(record->queue, txn->queue))
             continue;
-        if (!is_loaded) {
-            is_readable = jobq__shared_rules_load(txn, &rules);
-            is_loaded = true;
+        if (!are_rules_loaded) {
+            are_rules_readable = jobq__shared_rules_load(txn, &rules);
+            are_rules_loaded = true;
         }
         selectors =
             jobq__selectors_for_job(txn, &rules, record->name, record->header, record->body);
-        if (!is_readable || is_held(txn, &rules, record, selectors))
-            hold_job(txn, fetched, record, selectors);
+        if (!are_rules_readable || is_held(txn, &rules, record, selectors))
+            mark_as_held(txn, fetched, record, selectors);
     }
 }
 
@@ -120,18 +141,20 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch)
     for (size_t i = 0; fetch->status && i < fetch->queue_count && rc == 0; i++) {
         jobq__txn txn;
 
+        /* A queue without this flag has neither selectors nor paused groups. */
         if (!(fetch->status[i].flags & JOBQ_QUEUE_SELECTIVE))
             continue;
         jobq__txn_init(&txn, store, fetch->queues[i]);
-        match_queue(&txn, fetch->out);
+        mark_held_jobs(&txn, fetch->out);
         rc = txn.error;
         jobq__txn_free(&txn);
     }
     return rc;
 }
 
-/* A job that has a lane returns to the front of it. The coordinator moves it if necessary. */
-static jobq_slice choose_lane(const jobq_record *record)
+/* Returns the lane to give a job when it is blocked. For a job that already has one, the result is
+ * a NULL slice, which keeps that lane. The coordinator moves the job later if necessary. */
+static jobq_slice new_lane_if_blocked(const jobq_record *record)
 {
     if (record->group.p)
         return jobq__slice(NULL, 0);
@@ -141,13 +164,15 @@ static jobq_slice choose_lane(const jobq_record *record)
 jobq__disposition jobq__block_disposition(const jobq_record *record)
 {
     return (jobq__disposition){
-        .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = choose_lane(record)};
+        .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = new_lane_if_blocked(record)};
 }
 
 bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
 {
     if (record->hold)
         return true;
+    /* Under a rate limit, an admission is good for one start. A job that is delivered again after
+     * it has started needs a new one. */
     if (record->admission)
         return record->admission & JOBQ_ADMISSION_STARTED;
     return queue_flags & JOBQ_QUEUE_LIMITED;
@@ -170,12 +195,14 @@ int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t qu
                                     .id = record->id,
                                     .queue = record->queue,
                                     .op = block ? JOBQ_OP_BLOCK : JOBQ_OP_REQUEUE,
-                                    .group = choose_lane(record),
+                                    .group = new_lane_if_blocked(record),
                                     .counters = record->counters};
     }
     return jobq__store_exchange(store, &exchange);
 }
 
+/* Fetches a large batch only to give it back, which blocks the jobs that must wait. Returns 1 if
+ * most of them were held, so that another batch is worthwhile, and otherwise 0 or an error code. */
 int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
                            jobq_slice queue, jobq__metrics_buffer *metrics)
 {
@@ -199,7 +226,8 @@ int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_
             held++;
         else
             others++;
-        if (record->fence == 1) /* a push is counted at the job's first delivery */
+        /* The metrics count a push at the job's first delivery. `fence` numbers the deliveries. */
+        if (record->fence == 1)
             jobq__metrics_count_push(metrics, queue, record->enqueued_at_ms, fetch.now_ms);
     }
 

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The rules that connect fetching jobs with the coordinator, for workers and jobq_queue_reserve.
+ * Connects the fetching of jobs with limits and pauses, for workers and jobq_queue_reserve.
  *
- * Blocked jobs are admitted (made ready) only on demand. The ready queue thus stays short, and a
- * group that has just arrived does not wait behind another group's backlog.
+ * A job that has a group (such as a customer), or to which a limit applies, is "blocked" until it
+ * is "admitted", which makes it ready. The coordinator does that in iterations called "rounds"
+ * (round.h), and only as far as workers have a demand for jobs. The ready queue thus stays short,
+ * and a new group does not wait behind another group's backlog.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
@@ -14,8 +16,9 @@
 
 /* What one exchange (the store call that fetches jobs) revealed about one of its queues. */
 typedef struct {
-    size_t fetched, unadmitted; /* the jobs reserved from it, and those without an admission */
-    size_t to_block;            /* those of the latter that need one */
+    size_t fetched;    /* jobs reserved from the queue */
+    size_t unadmitted; /* fetched jobs that were ready without having been admitted */
+    size_t to_block;   /* unadmitted jobs that must be blocked instead of started */
     /* How many blocked jobs to admit. If the queue ran out of ready jobs, that is twice as many as
      * the exchange asked for. Otherwise it is one for each job without a group, so that those jobs
      * cannot starve the groups. */
@@ -27,7 +30,7 @@ typedef struct {
 
 /* Fills one element of `out` for each queue of a successful exchange. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
-/* Whether a round has work to do at `now_ms`, regardless of who has the queue's claim. */
+/* Whether a round has work to do at `now_ms`, even if another process is already running one. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms);
 
@@ -38,9 +41,11 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch);
  * `hold`, if its queue has a limit (`queue_flags`) and the job was never admitted, or if its
  * admission under a rate limit was already used by an earlier delivery. */
 bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags);
-/* Returns how to settle such a job. The result points into the record's batch. */
+/* Returns the outcome that a worker must store to block such a job. It points into the record's
+ * batch. */
 jobq__disposition jobq__block_disposition(const jobq_record *record);
-/* Requeues the fetched jobs, or blocks those that must wait for an admission. */
+/* Gives all fetched jobs back to the store: blocks those that must wait for an admission, and
+ * requeues the others. Returns 0 or an error code. */
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags);
 /* Blocks one batch of the ready jobs of a queue that has a limit, by reserving and returning them
  * on behalf of `worker`. This is much faster than blocking them at the pace of ordinary fetches.

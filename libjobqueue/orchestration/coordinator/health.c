@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The check of `jobqueue doctor` for a queue's coordinator (round.h). It reports the error of the
- * last round if that failed, and the timers and events that were set aside because they could not
- * be processed (txn/aside.h).
+ * The check of `jobqueue doctor` for a queue's coordinator, the code that applies limits, schedules
+ * and flows (round.h). It reports the error of the coordinator's last run if that failed. It also
+ * lists the timers and events that could not be processed and were set aside for a retry
+ * (txn/aside.h). Both are read from the queue's key-value map.
  */
 #include "orchestration/coordinator/health.h"
 
@@ -10,7 +11,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { MAX_ITEMS = 20 };
+enum { MAX_REPORTED_ITEMS = 20 };
 
 typedef struct {
     const char *queue;
@@ -30,8 +31,9 @@ static void report(reporter *self, const char *what, jobq_slice problem, const c
     self->found(self->user_data, &finding);
 }
 
-static void report_item(reporter *self, jobq_kv stored)
+static void report_set_aside_item(reporter *self, jobq_kv stored)
 {
+    /* These defaults are reported if the item cannot be decoded. */
     jobq__input input = {.problem = jobq__slice_text("it " JOBQ__IS_UNREADABLE),
                          .is_unreadable = true};
     char name[JOBQ__INPUT_TEXT_SIZE] = "an item", what[2 * JOBQ__INPUT_TEXT_SIZE];
@@ -51,21 +53,26 @@ int jobq__coordinator_check(jobq__store *store, const char *queue,
 {
     reporter self = {.queue = queue, .found = found, .user_data = user_data};
     const jobq_slice no_name = jobq__slice(NULL, 0);
-    jobq__decoder failure;
+    jobq__decoder stored_error;
+    bool has_stored_error;
     jobq_kv_range items;
     jobq__txn txn;
 
     jobq__txn_init(&txn, store, jobq__slice_text(queue));
-    failure =
+    stored_error =
         jobq__record_open(jobq__txn_get(&txn, jobq__txn_key(&txn, JOBQ__KEY_FAILURE, no_name)));
-    if (!failure.failed)
+    has_stored_error = !stored_error.failed; /* decoding fails if the key does not exist */
+    if (has_stored_error)
         report(&self,
-               "its limits, schedules and flows cannot advance:", jobq__decode_rest(&failure),
+               "its limits, schedules and flows cannot advance:", jobq__decode_rest(&stored_error),
                "remove the cause; workers keep trying");
-    items = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, JOBQ__KEY_ASIDE, no_name), MAX_ITEMS);
+
+    items = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, JOBQ__KEY_ASIDE, no_name),
+                                   MAX_REPORTED_ITEMS);
     jobq__txn_next_page(&txn, &items);
     for (size_t i = 0; i < items.count && !txn.error; i++)
-        report_item(&self, items.items[i]);
+        report_set_aside_item(&self, items.items[i]);
+
     if (txn.error)
         report(&self,
                "cannot read its records:", jobq__slice_text(jobq_error_message(jobq_error_last())),

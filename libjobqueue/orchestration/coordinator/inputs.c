@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the work for one round of the coordinator (round.h), and makes the round's commit delete
- * what was processed. An ordinary round has these inputs, in this order:
+ * Reads the work for one "round", an iteration of the coordinator, which applies a queue's limits,
+ * schedules and flows (round.h). It also makes the round's commit delete what was processed. The
+ * work is read by the same store call that takes the "claim", the queue's lock.
+ *
+ * An ordinary round has these inputs, in this order:
  *
  * 1. The timers that are due.
  * 2. A page of "arrivals": entries of the journal (the queue's event log) which say that jobs of a
- *    group have begun to wait for a limit.
+ *    group, such as one customer, have begun to wait for a limit.
  * 3. A page of the other journal entries, such as "job 7 is done" or a message from another queue.
  *
- * An input that cannot be processed is set aside (txn/aside.h). From time to time, a round retries
- * a page of those instead of reading new inputs.
+ * An input that cannot be processed is "set aside": it is stored under a key of its own
+ * (txn/aside.h). From time to time, a round retries a page of those instead of reading new inputs.
  */
 #include "orchestration/coordinator/inputs.h"
 
@@ -17,25 +20,26 @@
 #include "orchestration/flows/advance.h"
 #include "util/str.h"
 
-/* Each of these may concern another group and change several keys, which must all fit into one
- * commit (JOBQ_KV_MAX_KEYS). */
+/* The page sizes. Each input may change several keys, and all changes must fit into one commit
+ * (JOBQ_KV_MAX_KEYS). */
 enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static jobq_slice cursor_key(jobq__txn *txn)
+static jobq_slice arrival_cursor_key(jobq__txn *txn)
 {
     return jobq__txn_key(txn, JOBQ__KEY_ARRIVAL_CURSOR, jobq__slice(NULL, 0));
 }
 
-/* Arrivals are ordered by group, and the claim's read returns the first page. If that page is full,
- * one group's backlog may be hiding other groups. This function then reads the page after the group
- * at which the last round stopped, so that all groups take turns. Any cursor is safe to use. */
-static void rotate_arrivals(jobq__txn *txn, jobq_kv_read *read)
+/* Lets groups take turns when there are many arrivals. Arrivals are sorted by group, and `read` has
+ * their first page. If that is full, one group's backlog may hide the others. It is then replaced
+ * by the page after the cursor, the group at which the last round stopped. A wrong cursor only
+ * changes the order. */
+static void read_arrivals_after_cursor(jobq__txn *txn, jobq_kv_read *read)
 {
     jobq_kv_read next = {.queue = txn->queue,
                          .max_arrivals = MAX_ARRIVALS,
-                         .arrivals_after = jobq__txn_get(txn, cursor_key(txn)),
+                         .arrivals_after = jobq__txn_get(txn, arrival_cursor_key(txn)),
                          .max_bytes = read->max_bytes,
                          .out = read->out};
 
@@ -57,6 +61,7 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
     jobq__owner owner;
 
     *copy_out = *entry;
+    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
     if (entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
         entry->group.n > JOBQ_LANE_MAX || entry->count < 0 || entry->count > INT32_MAX ||
         entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX)
@@ -64,10 +69,12 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
 
+    /* The first byte of a message must name a known module: one of those that also have timers
+     * (limits, schedules and flows), or the pushes and signals of deferred.h. */
     in = jobq__record_open(entry->data);
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);
-    return jobq__owner_is_known(owner) || owner == JOBQ__OWNER_PUSHES ||
+    return jobq__owner_can_have_timers(owner) || owner == JOBQ__OWNER_PUSHES ||
            owner == JOBQ__OWNER_SIGNALS;
 }
 
@@ -79,6 +86,9 @@ static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
 
     if (!entries || !inputs->items)
         return;
+
+    /* The modules say how many of the decoded entries they can take. To keep the positions, a timer
+     * is represented by an empty entry, and an unreadable entry by one with only its data. */
     for (size_t i = 0; i < inputs->count; i++)
         if (!decode_entry(&inputs->items[i].entry, &entries[i]))
             entries[i] = (jobq_journal_entry){.data = inputs->items[i].entry.data};
@@ -96,7 +106,7 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
     const size_t timer_count = jobq__timers_count_due(txn, &inputs->timers);
     jobq__input *next;
 
-    rotate_arrivals(txn, &inputs->read);
+    read_arrivals_after_cursor(txn, &inputs->read);
     inputs->count = timer_count + read->arrival_count + read->entry_count;
     inputs->items = next = jobq__txn_alloc(txn, inputs->count * sizeof(*next));
     if (!next)
@@ -125,7 +135,7 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     *out = (jobq__inputs){
         .read = {.claim_ms = claim_ms, .max_entries = MAX_ENTRIES, .max_arrivals = MAX_ARRIVALS},
         .timers = jobq__timers_range(txn, MAX_TIMERS)};
-    jobq__txn_prefetch(txn, cursor_key(txn));
+    jobq__txn_prefetch(txn, arrival_cursor_key(txn));
     jobq__aside_prefetch(txn);
     jobq__txn_prefetch_range(txn, &out->timers);
     claimed = jobq__txn_try_claim(txn, &out->read);
@@ -133,7 +143,8 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
         return claimed;
 
     out->retry = jobq__aside_retry_load(txn);
-    out->is_retry = out->has_backlog = jobq__aside_retry_is_due(txn, &out->retry);
+    out->is_retry = jobq__aside_retry_is_due(txn, &out->retry);
+    out->has_backlog = out->is_retry; /* a retry leaves all new inputs to the next round */
     if (out->is_retry)
         list_set_aside_inputs(txn, out);
     else
@@ -143,7 +154,8 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     return txn->error ? txn->error : 1;
 }
 
-/* Whether the entry is a push or signal from an application's transaction (deferred.h). */
+/* Whether the entry is a push or signal from an application's transaction (deferred.h). Only those
+ * messages have a job id. */
 static bool is_deferred(const jobq_journal_entry *entry)
 {
     return entry->kind == JOBQ_JOURNAL_MESSAGE && entry->id.n > 0;
@@ -168,7 +180,8 @@ bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
 
 /* ---- one attempt ----------------------------------------------------------------------------- */
 
-/* Returns false if the input is unreadable. */
+/* Decodes an input and adds it to the round's timers, arrivals or entries. Returns false if it is
+ * unreadable. */
 static bool add_to_round(jobq__round *round, const jobq__input *input)
 {
     jobq_journal_entry entry;
@@ -177,7 +190,9 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
     if (input->timer.key.p) {
         if (!jobq__timer_decode(input->timer, &timer))
             return false;
-        if (timer.at_ms > round->txn->now_ms) /* a process that could not read it set it aside */
+        /* A process that cannot decode a timer sets it aside even before it is due. Such a timer is
+         * restored instead of fired. */
+        if (timer.at_ms > round->txn->now_ms)
             jobq__timer_set(round->txn, timer);
         else
             round->timers[round->timer_count++] = timer;
@@ -191,7 +206,8 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
     return true;
 }
 
-/* Makes the commit delete the first `count` new inputs. */
+/* Makes the commit delete the first `count` inputs of an ordinary round. Also updates the time of
+ * the next round and the arrival cursor. */
 static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t count)
 {
     const jobq_kv_read *read = &inputs->read;
@@ -200,18 +216,21 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
 
     for (; timers < count && inputs->items[timers].timer.key.p; timers++)
         jobq__txn_delete(txn, inputs->items[timers].timer.key);
-    jobq__timers_wake_at(txn, &inputs->timers, timers);
-    count -= timers;
+    jobq__timers_reset_wake_time(txn, &inputs->timers, timers);
+
+    count -= timers; /* the rest are arrivals, followed by other entries */
     commit->arrivals = read->arrivals;
     commit->arrival_count = count < read->arrival_count ? count : read->arrival_count;
     commit->entries = read->entries;
     commit->entry_count = count - commit->arrival_count;
     if (commit->arrival_count == MAX_ARRIVALS)
-        jobq__txn_put(txn, cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
+        jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
     else
-        jobq__txn_delete(txn, cursor_key(txn));
+        jobq__txn_delete(txn, arrival_cursor_key(txn));
 }
 
+/* Resets `round` and gives it the first `count` inputs. If `rejected` is not NULL, they are not to
+ * be processed, and only receive its `problem`, for which jobq__inputs_end sets them aside. */
 void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
                         jobq__round *round)
 {
@@ -244,6 +263,8 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__in
     }
 }
 
+/* Sets aside the inputs that have a problem, schedules their retry, and describes the first of them
+ * in `warning`. */
 void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char *warning,
                       size_t size)
 {
@@ -263,7 +284,8 @@ void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char
                               count < inputs->count ? inputs->items[count].aside.key
                                                     : inputs->next_aside);
     else
-        jobq__aside_end_round(txn, inputs->retry, /* has_added */ first_failed != NULL);
+        jobq__aside_end_ordinary_round(txn, inputs->retry,
+                                       /* has_set_aside */ first_failed != NULL);
     if (!first_failed)
         return;
 

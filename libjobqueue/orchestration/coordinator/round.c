@@ -70,10 +70,12 @@ static void prefetch(runner *self)
     jobq__outbox_init(&self->outbox, &self->txn);
 }
 
-/* Commits, and records the result in `params`. Losing the claim is not an error. The commit usually
- * need not wait for replicas: if a failover loses it, its inputs reappear and the round is run
- * again. It must wait if messages between queues are involved, because the other queue would keep
- * the effects of the lost commit. */
+/* Commits, and writes the result to `params`. Returns 0 or an error code. Losing the claim is not
+ * an error, but leaves `committed` false.
+ *
+ * The commit usually need not wait for replicas: if a failover loses it, its inputs reappear and
+ * the round is run again. It must wait if messages between queues are involved, because the other
+ * queue would keep the effects of the lost commit. */
 static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
     jobq_kv_commit *commit = &outbox->txn->commit;
@@ -88,6 +90,7 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     params->now_ms = commit->now_ms;
     params->status = commit->status;
     params->added += commit->push_count;
+    /* An admission makes jobs ready that were waiting for a limit. */
     for (size_t i = 0; i < commit->admission_count; i++)
         params->added += (size_t)commit->admissions[i].count;
     return 0;
@@ -126,7 +129,8 @@ static int attempt_again(runner *self, size_t count, const jobq__input *rejected
     return attempt(self, count, rejected);
 }
 
-/* Whether the same attempt would probably fail again. It has then changed nothing. */
+/* Whether the attempt has changed nothing and would probably fail again. JOBQ_EUNKNOWN does not
+ * count, because it means that the commit may have been applied. */
 static bool is_permanent_error(int rc)
 {
     return rc < 0 && rc != JOBQ_EUNKNOWN && rc != JOBQ_ENOMEM &&
@@ -138,20 +142,23 @@ static jobq_slice copy_last_error(jobq__txn *txn)
     return jobq__txn_copy(txn, jobq__slice_text(jobq_error_message(jobq_error_last())));
 }
 
+/* Processes the inputs, and after a failure tries again with fewer of them. Returns 0, or the error
+ * of the last attempt. */
 static int run_attempts(runner *self)
 {
     size_t count = self->inputs.count;
     int rc = attempt(self, count, /* rejected */ NULL);
 
-    /* A push or signal from an application's transaction (deferred.h) may need a job that is
- * locked. All of them then stay in the journal, which keeps their order. */
+    /* A push or signal from an application's transaction (deferred.h) may need a job whose row is
+     * locked. The round then goes on without any of those inputs, so that they keep their order. */
     if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
         self->params->found_lock = true;
         count = self->inputs.count;
         rc = self->txn.error ? self->txn.error : attempt_again(self, count, /* rejected */ NULL);
     }
 
-    /* A single input is tried twice too, so that one unlucky call does not set it aside. */
+    /* Halve the inputs until the round succeeds or one is left. The count is rounded up, so a round
+     * that began with one input also gets a second try before that is set aside. */
     while (count > 0 && is_permanent_error(rc)) {
         count = (count + 1) / 2;
         rc = attempt_again(self, count, /* rejected */ NULL);
@@ -184,13 +191,14 @@ static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *para
     jobq__error_restore(&cause);
 }
 
+/* After a failed round, sets the exponential backoff and the warning in `params`. */
 static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
 {
     const int doublings =
         params->failures < MAX_BACKOFF_DOUBLINGS ? params->failures : MAX_BACKOFF_DOUBLINGS;
 
     params->backoff_ms = (int64_t)MIN_BACKOFF_MS << doublings;
-    params->failures = doublings + 1;
+    params->failures = doublings + 1; /* stops growing with the backoff */
     jobq__format(params->warning, sizeof(params->warning),
                  "cannot advance the limits, schedules and flows of queue \"%.*s\", will try "
                  "again: %s",
@@ -217,7 +225,8 @@ enum {
     MAX_NESTED_ROUNDS = 16 /* for all destinations, and for the destinations of those */
 };
 
-/* The name is empty if the key is damaged, so the delivery fails and is reported. */
+/* Returns the queue to which a message is addressed. The name is empty if the message's key is
+ * damaged. */
 static jobq_slice destination_of(const jobq_kv *item)
 {
     return jobq__outbox_destination_of(item->key);
@@ -235,10 +244,10 @@ static int append_messages(jobq__store *store, jobq__round_params *round, const 
     if (txn.queue.n == 0)
         rc = jobq__error_set(JOBQ_EPROTO, "the message's key is damaged; run \"jobqueue doctor\"");
     for (size_t i = 0; i < count; i++)
-        if (items[i].value.n > 0)
+        if (items[i].value.n > 0) /* an empty message is only a reminder */
             jobq__txn_append(&txn, items[i].value);
     txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
-    txn.commit.helps_to_drain = true;
+    txn.commit.helps_to_drain = true; /* a store that is out of memory should still accept it */
     if (rc == 0 && txn.commit.message_count > 0)
         rc = jobq__txn_commit(&txn);
     if (rc < 0)
@@ -251,14 +260,16 @@ static int append_messages(jobq__store *store, jobq__round_params *round, const 
     return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
 }
 
-/* Runs rounds for `queue`. Returns true if the sender no longer has to look after it. */
+/* Runs rounds for `queue`, so that it processes the messages from `sender`. Returns true if that is
+ * done or is left to an enclosing round's caller, and false if the sender must try again later. */
 static bool run_destination_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
 {
     jobq__round_params round = {.queue = queue, .sender = sender};
     jobq__round_params *outer = sender;
 
-    /* Walk up to the outermost round. If one on the way belongs to `queue`, its caller is told to
- * run another. Two queues that send to each other would otherwise never finish. */
+    /* If queue A sends to B and B answers, a round of A is already on the call stack. Recursing
+     * might never end, so that round is marked as unfinished, which makes its caller run
+     * another. */
     while (outer->sender && !jobq__slice_equal(outer->queue, queue))
         outer = outer->sender;
     if (jobq__slice_equal(outer->queue, queue)) {
@@ -267,6 +278,7 @@ static bool run_destination_rounds(jobq__store *store, jobq__round_params *sende
         return true;
     }
 
+    /* `outer` is now the outermost round, which counts all nested ones. */
     for (int i = 0; i < ROUNDS_PER_DESTINATION && outer->nested_rounds < MAX_NESTED_ROUNDS; i++) {
         outer->nested_rounds++;
         jobq__coordinator_run_round(store, &round);
@@ -300,11 +312,13 @@ static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq
         return;
     }
     round->unfinished = true;
+    /* The last message becomes the empty reminder, unless it already is one. */
     if (last->value.n > 0)
         jobq__txn_put(cleanup, last->key, jobq__slice_text(""));
 }
 
-/* Updates the output in `round`. Whatever fails is repeated by a later round. */
+/* Delivers the messages of this round and those that earlier rounds have left, and updates the
+ * output in `round`. Whatever fails is repeated by a later round. */
 static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
 {
     jobq__buf *messages = &outbox->written;
@@ -312,7 +326,8 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
     jobq_kv *items;
     size_t count;
 
-    /* New messages must not overtake stored ones that this round has not read. */
+    /* If the outbox has more old messages than this round has read, the new ones must not overtake
+     * them. They are committed, so a later round delivers them. */
     if (outbox->stored.more) {
         jobq__buf_reset(messages);
         round->unfinished = true;
@@ -326,7 +341,7 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
 
     items = (void *)messages->p;
     count = messages->n / sizeof(*items);
-    qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
+    qsort(items, count, sizeof(*items), jobq__compare_kv_keys); /* by destination, then age */
 
     /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
@@ -354,9 +369,13 @@ static void report_outcome(runner *self)
     const jobq__txn *txn = &self->txn;
     const bool is_due_again = txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms;
 
-    if (params->committed &&
-        jobq__schedules_report(txn, self->ticks, params->on_skip, params->user_data))
-        params->status.due_at_ms = params->now_ms;
+    if (params->committed) {
+        const bool schedules_need_round =
+            jobq__schedules_report(txn, self->ticks, params->on_skip, params->user_data);
+
+        if (schedules_need_round)
+            params->status.due_at_ms = params->now_ms;
+    }
     params->has_skipped_jobs = params->committed && self->round.has_skipped_jobs;
     params->admitted_priority = params->committed ? self->round.admitted_priority : 0;
     params->unreplicated = txn->commit.unreplicated;
@@ -398,7 +417,8 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     return rc;
 }
 
-/* Whether the round found only jobs that cannot start, although others may be behind them. */
+/* Whether all waiting jobs that the round examined were held back by a limit or deleted, while jobs
+ * that could start may wait behind them. */
 static bool has_only_skipped_jobs(const jobq__round_params *params)
 {
     return params->has_skipped_jobs && params->added == 0 &&

@@ -16,29 +16,32 @@
 typedef struct jobq__round_params {
     jobq_slice queue;
     size_t demand; /* the maximum number of blocked jobs to admit */
-    /* Less urgent jobs could not start now. None is admitted, and those that were lose their
-     * admission, so that they occupy no slot which an urgent job needs. */
+    /* Jobs of a lower priority could not start now, because others are ready before them. They are
+     * not admitted, and those that were are blocked again, so that they use up no concurrency
+     * limit. */
     uint8_t min_priority;
     /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
      * the round updates it. */
     int64_t duration_ms;
     /* This process's consecutive failed rounds, for the backoff. A failure updates it. */
     int failures;
-    jobq__skip_listener on_skip; /* may be NULL */
+    jobq__skip_listener on_skip; /* called when a schedule skips a run; may be NULL */
     void *user_data;
-    /* For the delivery of messages, which runs the rounds of other queues: the round that led to
-     * this one, or NULL, and the number of rounds that this one has led to. */
+    /* Private. A round that sends messages to other queues also runs their rounds. `sender` is the
+     * round that has started this one, or NULL. `nested_rounds` counts those that this one has
+     * started, directly or not. */
     struct jobq__round_params *sender;
     int nested_rounds;
     /* Output: */
     bool unfinished;   /* the round left work that could be done now, here or in another queue */
     bool committed;    /* false if another process had the claim or took it */
-    bool unreplicated; /* other queues cannot rely on the commit yet; implies `unfinished` */
-    /* A locked job has kept the deferred pushes and signals in the journal. `status` then says that
-     * a round is due, but the next one should wait for JOBQ__LOCK_RETRY_MS. */
+    bool unreplicated; /* replicas have not confirmed the commit; implies `unfinished` */
+    /* Pushes and signals from applications' transactions (deferred.h) were not applied, because a
+     * job's row is locked. `status` then says that a round is due, but the next one should wait for
+     * JOBQ__LOCK_RETRY_MS. */
     bool found_lock;
     /* The round has skipped jobs that a limit holds back or that were deleted. The next round may
- * find a job to admit behind them. */
+     * find a job to admit behind them. */
     bool has_skipped_jobs;
     uint8_t admitted_priority; /* the highest among the admitted jobs without a group, or 0 */
     size_t added;              /* jobs that were admitted, pushed or woken, and sent messages */
@@ -55,8 +58,8 @@ typedef struct jobq__round_params {
  * An input that makes the round fail is set aside (txn/aside.h). Returns 0, or an error code if
  * that does not help. It is always safe to run another round after an error. */
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
-/* Like the above, but repeats a round a few times if it has only skipped held or removed jobs.
- * Otherwise a job behind those would wait for one more fetched job per round. */
+/* Like jobq__coordinator_run_round, but runs up to four rounds while they only skip jobs (see
+ * has_skipped_jobs). A job behind the skipped ones thus need not wait for further fetches. */
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params);
 
 #endif

@@ -13,9 +13,19 @@
  * 4. admits as many jobs as the worker wants and the limits allow (fairness.c);
  * 5. saves the groups, and sets the flags that tell workers whether to run another round.
  *
- * Two sorted indexes say whose turn is next. The "runnable" keys list the groups that nothing holds
- * back (state.h). The "wait lists" have the parts of groups ("lanes") that depend on the limit of a
- * job name, tag or argument, or have too low a priority (lanes.h).
+ * Terms:
+ *
+ * - A "round" is one iteration of the coordinator. Its "demand" is how many jobs the worker wants.
+ * - A "selector" is a job name, tag or argument that has a limit or pause.
+ * - A "lane" has the blocked jobs of one group that match the same selectors. Its name is the group
+ *   with the selectors as a suffix, and is what a journal entry has in `group`. The "base" lane has
+ *   no selectors.
+ * - An "arrival" is a journal entry which says that jobs have become blocked.
+ * - The "lookahead" is how many extra groups or jobs to read, to get past those that cannot run.
+ *
+ * Two indexes in the queue's key-value map are sorted by whose turn is next. The "runnable" keys
+ * list the groups that nothing holds back (state.h). A "wait list" has the lanes that wait for the
+ * same condition: room in certain selectors, or the end of work of a higher priority (lanes.h).
  */
 #include "orchestration/limits/admission.h"
 
@@ -64,7 +74,8 @@ void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
-/* Returns the group that was passed to the function above, or an absent slice for other entries. */
+/* Returns the group in a message from jobq__limits_announce_change, or a NULL slice if the entry is
+ * something else. */
 static jobq_slice announced_group(const jobq_journal_entry *entry)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
@@ -74,8 +85,9 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* Whether the limit applies to the jobs of a lane. Lanes do not reflect a new limit of a name, tag
- * or argument yet; a worker blocks such jobs itself when it fetches them. */
+/* Whether the limit applies to the jobs of a lane. A limit without a subject is that of the whole
+ * queue. A new selector is in no lane's name yet, so its jobs are missed here. A worker blocks
+ * those when it fetches them. */
 static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_slice lane)
 {
     if (jobq__rule_has_selector(limit))
@@ -85,6 +97,7 @@ static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_sli
 
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit)
 {
+    /* A range without a lane selects admitted jobs that are still ready, here of any priority. */
     jobq_peek_range ready = {.below_priority = JOBQ__TOP_PRIORITY + 1, .limit = JOBQ_KV_MAX_ITEMS};
 
     if (txn->flags & JOBQ_QUEUE_HAS_ADMITTED)
@@ -92,6 +105,8 @@ bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *lim
     for (size_t i = 0; i < ready.count; i++)
         if (covers_lane(txn, limit, ready.jobs[i].lane))
             jobq__admission_revoke(txn, &ready.jobs[i]);
+    /* More jobs may follow a full page, but another call sees them only if this one removed
+     * some. */
     return ready.count == ready.limit && txn->commit.move_count > 0;
 }
 
@@ -117,7 +132,7 @@ static void expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
 
 /* A changed limit for a prefix, such as "customer-*", may concern any group, so all groups are then
  * loaded, one page per round. Returns this round's page, which is usually empty. */
-static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
+static jobq_kv_range advance_group_scan(admitter *self, const jobq__round *round)
 {
     jobq__txn *txn = self->txn;
     jobq_kv_range page;
@@ -151,26 +166,27 @@ static bool is_worth_reading(admitter *self, const jobq__round *round, const job
     return jobq__condition_holds(&self->queue.lanes, list->condition, round->min_priority);
 }
 
-/* Prefetches the first keys of each wait list whose condition holds. */
+/* Prefetches the first keys of each wait list whose condition holds. The lists get equal shares of
+ * MAX_NEXT_GROUPS. */
 static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_t demand)
 {
     jobq__queue_lanes *lanes = &self->queue.lanes;
-    int64_t total = 0, read = 0;
+    int64_t list_count = 0, prefetched = 0;
 
     for (const jobq__wait_list *list = lanes->lists; list; list = list->next)
-        total += is_worth_reading(self, round, list);
-    total = jobq__min(total, MAX_NEXT_GROUPS);
-    for (jobq__wait_list *list = lanes->lists; list && read < total; list = list->next) {
+        list_count += is_worth_reading(self, round, list);
+    list_count = jobq__min(list_count, MAX_NEXT_GROUPS);
+    for (jobq__wait_list *list = lanes->lists; list && prefetched < list_count; list = list->next) {
         const int64_t wanted =
             jobq__min(demand, jobq__selectors_room(lanes, list->condition.selectors)) +
             self->queue.lookahead;
 
         if (!is_worth_reading(self, round, list))
             continue;
-        list->page = jobq__wait_list_range(self->txn, list,
-                                           1 + (size_t)jobq__min(wanted, MAX_NEXT_GROUPS / total));
+        list->page = jobq__wait_list_range(
+            self->txn, list, 1 + (size_t)jobq__min(wanted, MAX_NEXT_GROUPS / list_count));
         jobq__txn_prefetch_range(self->txn, &list->page);
-        read++;
+        prefetched++;
     }
 }
 
@@ -191,6 +207,8 @@ static void read_next_groups(admitter *self, const jobq__round *round)
     jobq__txn_fetch(self->txn);
 }
 
+/* Reads the admitted jobs that are still ready and have a priority below min_priority. They use up
+ * limits, although workers are busy with jobs of a higher priority. */
 static void read_overtaken_jobs(admitter *self, const jobq__round *round)
 {
     self->overtaken =
@@ -199,7 +217,7 @@ static void read_overtaken_jobs(admitter *self, const jobq__round *round)
         jobq__txn_peek(self->txn, &self->overtaken, 1, /* with_bodies */ false);
 }
 
-/* `names` is an array of jobq_slice. */
+/* Appends the lane's group, if it has one, to `names`, an array of jobq_slice. */
 static void add_group_of(jobq__buf *names, jobq_slice lane)
 {
     const jobq_slice group = jobq__lane_group(lane);
@@ -211,7 +229,7 @@ static void add_group_of(jobq__buf *names, jobq_slice lane)
 /* Lists the groups that the round needs, with duplicates. */
 static void list_group_names(admitter *self, const jobq__round *round, jobq__buf *names)
 {
-    const jobq_kv_range scanned = scan_groups(self, round);
+    const jobq_kv_range scanned = advance_group_scan(self, round);
 
     for (size_t i = 0; i < round->entry_count; i++) {
         const jobq_journal_entry *entry = &round->entries[i];
@@ -232,6 +250,8 @@ static void list_group_names(admitter *self, const jobq__round *round, jobq__buf
         add_group_of(names, self->overtaken.jobs[i].lane);
     for (size_t i = 0; i < scanned.count; i++)
         add_group_of(names, jobq__key_group(scanned.items[i].key));
+    /* The hidden group of the jobs without a group has no keys in wait lists, so every round loads
+     * it. */
     if (self->queue.has_default_group)
         add_group_of(names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
 }
@@ -279,10 +299,12 @@ static jobq__group_state *find_group(const admitter *self, jobq_slice lane)
 
 /* ---- damaged records ------------------------------------------------------------------------- */
 
-/* The `reason` of an entry that was set aside after the queue's usage had counted it. */
-enum { REASON_GROUP_ONLY = 0xff };
+/* Marks a postponed journal entry whose retry must update only its group, because the queue's
+ * counts already include it. It is stored in `reason`, which such an entry no longer needs. */
+enum { ALREADY_APPLIED_TO_QUEUE = 0xff };
 
-/* Returns the group that an input concerns, which is empty for the queue, or an absent slice. */
+/* Returns the group or lane that a timer or journal entry concerns. The result is "" if it concerns
+ * the limits of the whole queue, and a NULL slice if it does not concern limits. */
 static jobq_slice group_of_input(const jobq__input *input)
 {
     jobq_journal_entry entry = input->entry;
@@ -299,25 +321,26 @@ static jobq_slice group_of_input(const jobq__input *input)
     return announced_group(&entry);
 }
 
-/* Postpones the timers and entries whose group or queue has an unreadable record (see
- * coordinator/txn/aside.h). Failing the round would do so too, but would also delay flows and keep
- * the queue's slots from other groups. */
-static void set_aside_inputs(const admitter *self, const jobq__round *round)
+/* Postpones the timers and entries whose group or queue has an unreadable record. Giving an input a
+ * `problem` makes the commit set it aside for a retry (coordinator/txn/aside.h). The round itself
+ * succeeds, so flows and other groups are not delayed. */
+static void set_aside_inputs_of_damaged_records(const admitter *self, const jobq__round *round)
 {
     for (jobq__input *input = round->inputs; input < round->inputs + round->input_count; input++) {
         const jobq_slice name = input->problem.p ? jobq__slice(NULL, 0) : group_of_input(input);
         const jobq__group_state *group = name.p && self->groups ? find_group(self, name) : NULL;
-        const char *record = group ? group->unreadable : self->queue.unreadable;
+        const char *damaged_record = group ? group->unreadable : self->queue.unreadable;
         jobq_journal_entry *entry = &input->entry;
 
-        if (!name.p || !record)
+        if (!name.p || !damaged_record)
             continue;
-        jobq__buf_addf(jobq__txn_encoder(self->txn), "%s " JOBQ__IS_UNREADABLE, record);
+        jobq__buf_addf(jobq__txn_encoder(self->txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
         input->problem = jobq__txn_encoded(self->txn);
 
-        /* The retry must repeat only what this round leaves undone. */
+        /* The retry must repeat only what this round leaves undone. The job's event is removed from
+         * the postponed copy, because this round still passes it to the job's flow. */
         if (group)
-            entry->reason = REASON_GROUP_ONLY;
+            entry->reason = ALREADY_APPLIED_TO_QUEUE;
         entry->event = JOBQ_JOB_EVENT_NONE;
         entry->id = entry->header = jobq__slice(NULL, 0);
         if (entry->kind != JOBQ_JOURNAL_MESSAGE)
@@ -325,7 +348,8 @@ static void set_aside_inputs(const admitter *self, const jobq__round *round)
     }
 }
 
-/* The next round sets this timer aside, so that the group or queue is examined again. */
+/* Makes later rounds return to a group (or the queue, for "") whose record is unreadable. It sets a
+ * timer that is due at once, and is then set aside and retried until the record can be read. */
 static void examine_later(jobq__txn *txn, jobq_slice group)
 {
     jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});
@@ -339,9 +363,9 @@ static void restore_keys_later(admitter *self)
     jobq__txn_wake_by(self->txn, self->txn->now_ms);
 }
 
-/* Deletes the keys of runnable groups that cannot take their turn, because those would stay first
- * forever. */
-static void check_runnable_keys(admitter *self)
+/* Repairs the part of the runnable index that was read, and the queue's count of its keys. A key is
+ * deleted if its group is unreadable or has another key, because it would stay first forever. */
+static void delete_stale_runnable_keys(admitter *self)
 {
     const jobq_kv_range *next_groups = &self->next_groups;
     jobq__txn *txn = self->txn;
@@ -370,8 +394,9 @@ static void check_runnable_keys(admitter *self)
         restore_keys_later(self);
 }
 
-/* Likewise deletes the keys in a list's page that their groups do not know. */
-static void check_wait_list(admitter *self, jobq__wait_list *list)
+/* Repairs the part of a wait list that was read. A key is deleted if its group is unreadable, or if
+ * it is not the key that its lane has on record. */
+static void delete_stale_wait_list_keys(admitter *self, jobq__wait_list *list)
 {
     for (size_t i = 0; i < list->page.count; i++) {
         const jobq_slice key = list->page.items[i].key, name = jobq__wait_list_lane(list, i, NULL);
@@ -431,22 +456,26 @@ static int64_t count_changed_jobs(const jobq_journal_entry *entry)
 {
     if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
         return entry->count;
-    return entry->kind == JOBQ_JOURNAL_CHANGE && entry->group.n > 0;
+    return entry->kind == JOBQ_JOURNAL_CHANGE && entry->group.n > 0 ? 1 : 0;
 }
 
-/* This precedes the loading of groups, because it decides which wait lists are read. */
+/* Updates the usage of the queue and its selectors from an entry. This must precede the loading of
+ * groups, because the usage decides which wait lists are read. */
 static void apply_to_queue(admitter *self, const jobq_journal_entry *entry)
 {
-    if (entry->reason != REASON_GROUP_ONLY)
+    if (entry->reason != ALREADY_APPLIED_TO_QUEUE)
         jobq__queue_change_usage(&self->queue, jobq__lane_suffix(entry->group),
                                  entry->old_admission, entry->new_admission,
                                  count_changed_jobs(entry));
-    /* Blocked jobs are cancelled and cleared without notice, often in many groups at once. Finding
-     * that out by admissions would take a round per group if the queue has one slot. */
+    /* A shortfall means that blocked jobs were deleted, which the journal does not report. Other
+     * groups have probably been emptied too, so many are examined at once. With a concurrency of 1,
+     * each round would otherwise discover only one of them. */
     if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
         self->queue.lookahead = JOBQ__MAX_LOOKAHEAD;
 }
 
+/* Updates a group's usage and its blocked jobs from an entry. The jobs of the base lane are counted
+ * (`arrived` minus `taken`), whereas other lanes only have the flag has_jobs. */
 static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
 {
     const jobq_slice selectors = jobq__lane_suffix(entry->group);
@@ -457,14 +486,16 @@ static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
     jobq__usage_change(&group->usage, entry->old_admission, entry->new_admission,
                        count_changed_jobs(entry));
     if (selectors.n > 0) {
-        /* A job that gives up the slot of an ordered group may have returned to its lane. The next
-         * job must not overtake it, even if a later round reads that arrival. */
+        /* In an ordered group, whose jobs run strictly in sequence, a changed job may have returned
+         * to its lane for a retry. This round may not have read that arrival, so it assumes one.
+         * The next job could otherwise overtake the retry. */
         if (entry->kind == JOBQ_JOURNAL_ARRIVAL || entry->old_admission & JOBQ_ADMISSION_ORDERED)
             jobq__lane_get(self->txn, &group->base, selectors)->has_jobs = true;
     } else if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
         jobq__group_set_counts(group, group->arrived + entry->count, group->taken);
     } else if (entry->kind == JOBQ_JOURNAL_SHORTFALL) {
-        /* The admission emptied the lane, so the first `mark` arrivals are all gone. */
+        /* `mark` is the value that `arrived` had when the store found the lane empty, so at least
+         * that many jobs have left. */
         jobq__group_set_counts(group, group->arrived, jobq__max(group->taken, entry->mark));
     }
 }
@@ -484,7 +515,8 @@ static void revoke_overtaken_jobs(admitter *self)
     }
 }
 
-/* Returns the place up to which the round has loaded every runnable group. */
+/* Returns the position in the serving order up to which the round has loaded every runnable group.
+ * Its turn is INT64_MAX if there is no such bound. */
 static jobq__place last_known_place(const admitter *self)
 {
     const jobq_kv_range *next = &self->next_groups;
@@ -495,7 +527,9 @@ static jobq__place last_known_place(const admitter *self)
     return last ? (jobq__place){last->turn, last->name} : (jobq__place){.turn = INT64_MAX};
 }
 
-static void load(admitter *self, const jobq__round *round)
+/* Loads the queue's state, applies ended pauses and the journal to it, and loads the groups.
+ * self->groups stays NULL if the queue's state is unreadable. */
+static void load_and_update_queue(admitter *self, const jobq__round *round)
 {
     jobq__queue_state_load(self->txn, &self->queue);
     expire_pauses(self->txn, &self->queue.rules);
@@ -510,9 +544,9 @@ static void load(admitter *self, const jobq__round *round)
 
 static void update_groups(admitter *self, const jobq__round *round)
 {
-    check_runnable_keys(self);
+    delete_stale_runnable_keys(self);
     for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
-        check_wait_list(self, list);
+        delete_stale_wait_list_keys(self, list);
     if (self->queue.may_lack_keys)
         forget_missing_keys(self);
 
@@ -526,18 +560,19 @@ static void update_groups(admitter *self, const jobq__round *round)
 }
 
 /* Returns the flags that tell workers whether another round would achieve anything. */
-static uint8_t describe_remaining_work(admitter *self, uint8_t min_priority)
+static uint8_t remaining_work_flags(admitter *self, uint8_t min_priority)
 {
     jobq__queue_state *queue = &self->queue;
     const bool has_room = jobq__usage_room(&queue->usage) > 0;
+    const bool has_read_all_overtaken = self->overtaken.count < self->overtaken.limit;
     uint8_t flags = queue->usage.admitted > 0 ? JOBQ_QUEUE_HAS_ADMITTED : 0;
 
     if (has_room && jobq__queue_has_runnable(queue, /* min_priority */ 0))
         flags |= JOBQ_QUEUE_HAS_RUNNABLE;
 
-    /* If nothing is left to admit or revoke at this priority, the flags record it. Further fetches
- * of jobs with the same priority then need no round (see jobq__round_has_work). */
-    if (flags && self->overtaken.count < self->overtaken.limit) {
+    /* If nothing is left to admit or revoke at min_priority, the high bits of the flags store that
+     * priority. Further fetches of such jobs then need no round (see jobq__round_has_work). */
+    if (flags && has_read_all_overtaken) {
         const bool can_admit = has_room && jobq__queue_has_runnable(queue, min_priority);
 
         if (!can_admit)
@@ -551,10 +586,11 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
     jobq__txn *txn = round->txn;
     admitter self = {.txn = txn, .next_groups = *next_groups};
 
-    load(&self, round);
-    set_aside_inputs(&self, round);
+    load_and_update_queue(&self, round);
+    set_aside_inputs_of_damaged_records(&self, round);
     if (self.queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
         examine_later(txn, jobq__slice_text(""));
+    /* These two flags describe the rules. The others describe remaining work, and are set below. */
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !self.groups)
         return;
@@ -564,5 +600,5 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
     for (size_t i = 0; i < self.group_count; i++)
         jobq__group_state_save(txn, &self.queue, &self.groups[i]);
     jobq__queue_state_save(txn, &self.queue);
-    txn->flags |= describe_remaining_work(&self, round->min_priority);
+    txn->flags |= remaining_work_flags(&self, round->min_priority);
 }

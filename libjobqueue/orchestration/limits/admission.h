@@ -4,6 +4,9 @@
  * which one applies is "blocked" until it is "admitted", which makes it ready. Each round of the
  * coordinator (coordinator/round.h) admits as many jobs as a worker wants and the limits allow, and
  * lets groups take turns.
+ *
+ * A round is one iteration of the coordinator, and reads the journal, the log of job events. A
+ * group is a set of jobs that share limits, such as those of one customer.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
@@ -22,8 +25,9 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups);
 /* Makes the next round apply a changed limit to the jobs that are waiting. `group` is a group's
  * name, a prefix followed by "*", or empty for any other limit. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
-/* Blocks the ready jobs again that were admitted before this limit was set. The subject is absent
- * for the queue's own limit. Returns true if another transaction may find more of them. */
+/* Call when a limit is set. Blocks the admitted jobs that it covers again, unless a worker has
+ * fetched them. limit->subject is a NULL slice for the queue's own limit. Returns true if jobs may
+ * remain, so that the caller should repeat this in another transaction. */
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
 
 #endif

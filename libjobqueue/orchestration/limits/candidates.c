@@ -18,6 +18,11 @@
  * For example, a group has the jobs Export, Export, Mail, and Export has a concurrency of 1. The
  * first Export and Mail are admitted, and the second Export moves to the lane for Export. In an
  * "ordered" group no job may overtake another, so Mail would wait too.
+ *
+ * A group is a set of jobs that share limits, and a "round" is one iteration of the coordinator. A
+ * lane's "condition" is what its first job needs: room in the limits of its selectors, and a
+ * priority that the round admits. Lanes are indexed by condition in "wait lists", so that later
+ * rounds read only those that can run (lanes.h).
  */
 #include "orchestration/limits/candidates.h"
 
@@ -33,8 +38,9 @@ static bool is_ordered(const jobq__candidates *self)
     return self->group->usage.rule.ordered == JOBQ__ORDERED_YES;
 }
 
-/* Whether the lane's jobs can affect which job of the group is next. */
-static bool is_relevant(const jobq__candidates *self, const jobq__lane *lane)
+/* Whether the group's next job may be in this lane. A lane whose limits are full is passed over,
+ * except in an ordered group, which has to wait for it. */
+static bool can_supply_next_job(const jobq__candidates *self, const jobq__lane *lane)
 {
     return is_ordered(self) || jobq__selectors_room(self->queue, lane->selectors) > 0;
 }
@@ -46,7 +52,8 @@ static bool has_unread_jobs(const jobq__lane *lane)
 
 /* ---- positions ------------------------------------------------------------------------------- */
 
-/* This is the order of the blocked jobs in a lane. */
+/* Compares jobs in the order in which the store admits them. `goes_first` marks a job that the
+ * store has put at the front of its lane, because it had been admitted before. */
 static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
 {
     if (a->goes_first != b->goes_first)
@@ -81,6 +88,7 @@ bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
                             .available_at_ms = time_before_admission(job),
                             .goes_first = is_ordered_job};
 
+    /* No job of an ordered group may run before a retry, so the retry stays ready. */
     if (is_ordered_job && job->was_attempted)
         return false;
     jobq__txn_move(txn, &move);
@@ -89,17 +97,17 @@ bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static size_t count_relevant_lanes(const jobq__candidates *self)
+static size_t count_lanes_to_read(const jobq__candidates *self)
 {
     size_t count = 0;
 
     for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next)
-        count += is_relevant(self, lane);
+        count += can_supply_next_job(self, lane);
     return count;
 }
 
-/* Fills a range for each relevant lane, and returns their number. A lane is read one job further
- * than needed, which shows whether it will be empty. */
+/* Fills one element of `ranges` for each lane to read, points lane->peeked to it, and returns their
+ * number. A lane is read one job further than needed, which shows whether it will be empty. */
 static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_peek_range *ranges)
 {
     const int64_t demand = jobq__min(self->demand, jobq__usage_room(&self->group->usage));
@@ -109,7 +117,7 @@ static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_pe
         const int64_t wanted =
             jobq__min(demand, jobq__selectors_room(self->queue, lane->selectors)) + self->lookahead;
 
-        if (!is_relevant(self, lane))
+        if (!can_supply_next_job(self, lane))
             continue;
         ranges[count].lane = jobq__lane_name(self->queue->txn, self->group->name, lane->selectors);
         ranges[count].limit = 1 + (size_t)jobq__min(is_ordered(self) ? 1 : wanted, max_jobs);
@@ -127,15 +135,17 @@ static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
     return false;
 }
 
-/* The store puts a job that was admitted before at the front of its lane (`goes_first`), even ahead
- * of more urgent jobs. Returns whether it should stay there, which only an ordered group needs. A
- * retry always stays. Another job stays unless a more urgent one waits, because sorting it by time
- * could change the order if the clock has stepped back. */
+/* Whether a job with `goes_first` should keep that position, instead of being sorted by priority
+ * and time. Only an ordered group needs that. There, a retry always stays first. A job that has not
+ * run yet yields to a higher priority. Otherwise it stays too, because its time is unreliable if
+ * the clock has stepped back. */
 static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
 {
     return is_ordered(self) && (job->was_attempted || !has_more_urgent_job(self, job->priority));
 }
 
+/* Works out the lane and position that a job from the lane `source` should have. In the result,
+ * `stored` and `source` are what the store has, and `job` and `lane` what it should have. */
 static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *source,
                                       const jobq_peeked_job *job)
 {
@@ -146,7 +156,9 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
 
     if (!jobq__selectors_include(source->selectors, selectors)) {
         candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
-        if (candidate.lane->turn == 0) /* it waits from now, whatever this round admits */
+        /* A lane that begins to wait takes its group's position in the serving order (its "turn"),
+         * before this round's admissions move the group back. */
+        if (candidate.lane->turn == 0)
             candidate.lane->turn = self->group->turn;
     }
     if (job->goes_first && !stays_first(self, job)) {
@@ -179,7 +191,7 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
     size_t lanes = 0, filled = 0;
 
     for (size_t i = 0; i < count; i++)
-        lanes += count_relevant_lanes(groups[i]);
+        lanes += count_lanes_to_read(groups[i]);
     ranges = jobq__txn_alloc(txn, lanes * sizeof(*ranges));
     if (txn->error || !ranges || lanes == 0)
         return;
@@ -192,11 +204,13 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
-/* Whether a job that was not read may go before `candidate`, or may exist if that is NULL. */
-static bool may_follow_unread_job(const jobq__candidates *self, const jobq__candidate *candidate)
+/* Whether a job that was not read may have to be admitted before `candidate`. If `candidate` is
+ * NULL, any unread job in a usable lane counts. */
+static bool unread_job_may_come_first(const jobq__candidates *self,
+                                      const jobq__candidate *candidate)
 {
     for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
-        if (!has_unread_jobs(lane) || !is_relevant(self, lane))
+        if (!has_unread_jobs(lane) || !can_supply_next_job(self, lane))
             continue;
         if (!candidate ||
             compare_jobs(&candidate->job, &lane->peeked->jobs[lane->peeked->count - 1]) > 0)
@@ -209,7 +223,8 @@ static jobq__condition condition_of(const jobq__candidates *self, const jobq__ca
 {
     const uint8_t priority = candidate->job.priority;
 
-    /* The priority is recorded only if it holds the job back, which keeps the wait lists few. */
+    /* Each distinct condition needs a wait list. To keep those few, a priority that does not hold
+     * the job back is replaced by JOBQ__TOP_PRIORITY, which every round admits. */
     return (jobq__condition){candidate->lane->selectors,
                              priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
 }
@@ -225,16 +240,17 @@ jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_
 
     /* Limits only fill up during a round, so a job that was passed over need not be tried again. */
     while (self->next < self->count && (self->items[self->next].is_admitted ||
-                                        !is_relevant(self, self->items[self->next].lane)))
+                                        !can_supply_next_job(self, self->items[self->next].lane)))
         self->next++;
     if (self->next < self->count)
         first = &self->items[self->next];
-    *is_unknown_out = may_follow_unread_job(self, first);
+    *is_unknown_out = unread_job_may_come_first(self, first);
     return first && !*is_unknown_out && can_start(self, first) ? first : NULL;
 }
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
+/* Whether the job's lane, position or flags must change in the store. A move sets all three. */
 static bool needs_move(const jobq__candidate *candidate)
 {
     return candidate->lane != candidate->source ||
@@ -242,21 +258,25 @@ static bool needs_move(const jobq__candidate *candidate)
            candidate->job.admission != candidate->stored->admission;
 }
 
-/* The waiting jobs of an ordered group belong in its base lane, where the store keeps their order.
- * If the first is held back, the group waits for what that job waits for. It must also continue if
- * the job is removed, so the job is marked to report that before the group begins to wait. */
+/* Assigns the remaining candidates of an ordered group to its base lane, where the store keeps
+ * their order. If the first job is held back, the whole group then waits for that job's
+ * condition. */
 static void finish_ordered_group(jobq__candidates *self)
 {
     jobq__candidate *first = self->items;
     const jobq__condition condition = condition_of(self, first);
     const bool is_held =
-        !first->is_admitted && !can_start(self, first) && !may_follow_unread_job(self, first);
+        !first->is_admitted && !can_start(self, first) && !unread_job_may_come_first(self, first);
 
     for (jobq__candidate *item = self->items; item < self->items + self->count; item++)
         if (!item->is_admitted)
             item->lane = &self->group->base;
     if (!is_held)
         return;
+
+    /* The group must also continue if that job is deleted, which the store reports only for a job
+     * with the flag WATCHED. The group therefore begins to wait only in a later round, which sees
+     * that the flag has been stored. */
     first->job.admission = JOBQ_ADMISSION_WATCHED;
     if (needs_move(first))
         return;
@@ -264,9 +284,10 @@ static void finish_ordered_group(jobq__candidates *self)
         lane->condition = condition;
 }
 
-/* Records whether the lane still has jobs, and what the first of them waits for. The store skips
- * the move of a locked job, so a moved job still counts for its old lane. Its arrival makes the
- * next round examine the group again. */
+/* Updates whether the lane still has jobs, and what the first of them waits for.
+ *
+ * A job that is about to move still counts for its old lane, because the store skips the move if
+ * the job is locked. A successful move is reported to the next round, which corrects the count. */
 static void update_lane(jobq__candidates *self, jobq__lane *lane)
 {
     const jobq__candidate *first = NULL;
@@ -303,9 +324,11 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
 /* Whether the lane turned out to be empty or held back, without any admission from it. */
 static bool was_skipped(const jobq__lane *lane)
 {
-    return lane->admitting == 0 &&
-           (!lane->has_jobs || lane->condition.priority < lane->stored_condition.priority ||
-            !jobq__selectors_include(lane->stored_condition.selectors, lane->condition.selectors));
+    const bool has_stricter_condition =
+        lane->condition.priority < lane->stored_condition.priority ||
+        !jobq__selectors_include(lane->stored_condition.selectors, lane->condition.selectors);
+
+    return lane->admitting == 0 && (!lane->has_jobs || has_stricter_condition);
 }
 
 int64_t jobq__candidates_finish(jobq__candidates *self)

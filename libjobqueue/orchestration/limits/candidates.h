@@ -7,6 +7,9 @@
  * candidates are the first few jobs of each lane. The first candidate that no limit holds back is
  * admitted, and those in the wrong lane are moved. In an ordered group, whose jobs run one after
  * another, only the very first can be admitted.
+ *
+ * A group is a set of jobs that share limits, and a blocked job is one that waits for them. The
+ * structs last for one "round", an iteration of the coordinator (coordinator/round.h).
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
 #define JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
@@ -14,18 +17,20 @@
 #include "orchestration/limits/state.h"
 
 typedef struct {
-    const jobq_peeked_job *stored;
-    jobq_peeked_job job;       /* the same, with the position and flags that it should have */
-    jobq__lane *source, *lane; /* where it is, and where it belongs */
-    bool is_admitted;          /* set by the caller */
+    const jobq_peeked_job *stored; /* the job as it was read */
+    jobq_peeked_job job;           /* the same, with the position and flags that it should have */
+    jobq__lane *source, *lane;     /* where it is, and where it belongs */
+    bool is_admitted;              /* set by the caller */
 } jobq__candidate;
 
+/* The candidates of one group. */
 typedef struct {
     /* Set by the caller: */
     jobq__queue_lanes *queue;
     jobq__group_state *group;
-    uint8_t min_priority;
-    int64_t demand, lookahead; /* how many jobs to read for admitting, and how many more */
+    uint8_t min_priority; /* jobs of a lower priority are held back */
+    int64_t demand;       /* how many jobs the caller expects to admit */
+    int64_t lookahead;    /* how many more to read, in case the first ones are held back */
     /* Private: */
     jobq__candidate *items; /* sorted */
     size_t count, next;
@@ -38,13 +43,14 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
  * that was not read may be the one. */
 jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out);
 
-/* Call after the round's last admission. Adds the moves to the commit, and records which lanes
- * still have jobs and what those wait for. Returns how many jobs and lanes were examined only to
- * move them, to put them into a wait list or to find them empty. */
+/* Call after the round's last admission. Adds the moves to the commit, and updates which lanes
+ * still have jobs and what those wait for. Returns a measure of the reading that led to no
+ * admission: the jobs that were only moved, plus the lanes that were found empty or held back. The
+ * caller sizes the next lookahead from it. */
 int64_t jobq__candidates_finish(jobq__candidates *self);
 
-/* Returns an admitted job that has not started to its place among the blocked jobs. Returns false
- * for a job that its ordered group has to wait for anyway. */
+/* Makes the commit block an admitted job again, at its old position. Returns false and does nothing
+ * for a retry in an ordered group, because no other job of the group may run before it. */
 bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job);
 
 #endif

@@ -12,6 +12,15 @@
  * to tell the store how many jobs of each group to admit. If priorities, or limits of job names,
  * tags or arguments ("selectors") matter, candidates.c peeks at the jobs and chooses. It sorts a
  * group's jobs into "lanes" by the selectors that they match (lanes.h).
+ *
+ * Other terms:
+ *
+ * - A "round" is one iteration of the coordinator, and calls jobq__admit_fairly once.
+ * - The queue's "clock" is the latest turn that has been served.
+ * - A "place" is a position in the serving order: a turn, with the group's name to break ties.
+ * - A "wait list" is a stored index, sorted by place, of lanes that wait for the same limits.
+ * - The "default group" is a hidden group for the blocked jobs that were pushed without one.
+ * - The "lookahead" is how many extra jobs to peek at, to get past those that cannot start.
  */
 #include "orchestration/limits/fairness.h"
 
@@ -19,15 +28,15 @@
 
 #include "orchestration/limits/candidates.h"
 
-/* The virtual time between two turns of a group of weight 1. Small weights divide it exactly, and
- * the clock lasts for more than 10^12 admissions. */
+/* The virtual time between two turns of a group of weight 1. It is divisible by all weights from 1
+ * to 16, and small enough for the clock to last for more than 10^12 admissions. */
 enum { BASE_STRIDE = 720720 };
 
 /* A group that may be able to run a job. */
 typedef struct {
     jobq__group_state *state;
     jobq__place place;
-    bool has_admitted;
+    bool has_admitted;            /* this round has admitted one of its jobs */
     jobq__candidates *candidates; /* NULL unless the round has peeked at its jobs */
 } eligible_group;
 
@@ -47,8 +56,9 @@ static int64_t stride(const jobq__group_state *group)
     return BASE_STRIDE / group->usage.rule.weight;
 }
 
-/* A new group joins at the back, because a stream of short-lived groups could otherwise stop the
- * clock and starve the others. */
+/* Keeps a group from saving up turns while it cannot run. A group that was not runnable resumes at
+ * the clock. A new group starts one stride later, because a stream of short-lived groups could
+ * otherwise stop the clock and starve the others. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
     if (!group->was_active)
@@ -63,12 +73,13 @@ void jobq__turn_refund(jobq__group_state *group)
         group->turn -= stride(group);
 }
 
-/* This is the order of the keys of runnable groups, and of those in a wait list. */
+/* This must match the order of the stored indexes from which the groups were loaded. */
 static bool is_before(jobq__place a, jobq__place b)
 {
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
 }
 
+/* Whether the lane was waiting (only then does it have a turn of its own) and can now run. */
 static bool has_finished_waiting(const stride_scheduler *self, const jobq__lane *lane)
 {
     return lane->turn > 0 && jobq__condition_holds(&self->queue->lanes, lane->stored_condition,
@@ -104,6 +115,8 @@ static bool may_overtake_wait_list(const stride_scheduler *self, jobq__place pla
     return false;
 }
 
+/* Charges a group for one admission: advances the clock and the group's turn, and clears the
+ * earlier turns that its lanes had kept (see find_place). */
 static void advance_turn(const stride_scheduler *self, const eligible_group *group)
 {
     jobq__group_state *state = group->state;
@@ -134,7 +147,8 @@ static int compare_places(const void *left, const void *right)
     return is_before(b->place, a->place) - is_before(a->place, b->place);
 }
 
-/* A sorted array is a heap. */
+/* Collects the groups that may run a job, and sorts them by place. A sorted array is a valid
+ * heap. */
 static void build_heap(stride_scheduler *self, jobq__group_state *groups, size_t group_count)
 {
     self->eligible = jobq__txn_alloc(self->round->txn, group_count * sizeof(eligible_group));
@@ -154,7 +168,7 @@ static void build_heap(stride_scheduler *self, jobq__group_state *groups, size_t
     }
 }
 
-/* Moves the root down to its place. */
+/* Moves the root down until the heap is in order again. */
 static void sift_down(stride_scheduler *self)
 {
     eligible_group **heap = self->heap;
@@ -202,6 +216,7 @@ static eligible_group *find_next_group(stride_scheduler *self)
 /* Whether the jobs themselves must be read, because counting them is not enough. */
 static bool must_peek(const stride_scheduler *self)
 {
+    /* An urgent job of the default group may overtake other groups; see admit_more_urgent_job. */
     const bool priorities_matter =
         self->round->min_priority > 0 || (self->default_group && self->count > 1);
 
@@ -247,8 +262,9 @@ static void read_candidates(stride_scheduler *self)
     jobq__candidates_read(txn, all, count);
 }
 
-/* Each job and lane is skipped only once. Reading twice as many in the next round thus gets past
- * any number of them quickly, and at most doubles the work. */
+/* Stores what peeking has found, and sets the next round's lookahead to twice the number of jobs
+ * and lanes that this round had to skip. The doubling gets past a long run of them in a few rounds.
+ * It at most doubles the work, because each is skipped only once. */
 static void finish_candidates(stride_scheduler *self)
 {
     int64_t skipped = 0;
@@ -274,14 +290,15 @@ static uint8_t admission_flags(const stride_scheduler *self, const jobq__group_s
            (has_rate ? JOBQ_ADMISSION_RATE_LIMITED : 0);
 }
 
-/* The job takes its slots and permits of all limits at once, so that it never occupies one while it
- * waits for another. */
+/* Counts one admission towards the limits of the group, the queue and the selectors. The job takes
+ * its share of all of them at once, so that it never occupies one while it waits for another.
+ * add_admissions_to_commit later tells the store. */
 static void admit_from_lane(stride_scheduler *self, eligible_group *group, jobq__lane *lane)
 {
     const uint8_t flags = admission_flags(self, group->state, lane);
 
-    jobq__usage_change(&group->state->usage, 0, flags, 1);
-    jobq__queue_change_usage(self->queue, lane->selectors, 0, flags, 1);
+    jobq__usage_change(&group->state->usage, /* old_flags */ 0, flags, /* count */ 1);
+    jobq__queue_change_usage(self->queue, lane->selectors, /* old_flags */ 0, flags, /* count */ 1);
     lane->admitting++;
     group->has_admitted = true;
     self->demand--;
@@ -302,8 +319,9 @@ static void admit_candidate(stride_scheduler *self, eligible_group *group,
 static bool admit_more_urgent_job(stride_scheduler *self, uint8_t priority)
 {
     eligible_group *group = self->default_group;
-    bool is_unknown;
-    jobq__candidate *urgent = group ? jobq__candidates_next(group->candidates, &is_unknown) : NULL;
+    bool may_be_unread;
+    jobq__candidate *urgent =
+        group ? jobq__candidates_next(group->candidates, &may_be_unread) : NULL;
 
     if (!urgent || urgent->job.priority <= priority)
         return false;
@@ -311,19 +329,24 @@ static bool admit_more_urgent_job(stride_scheduler *self, uint8_t priority)
     return true;
 }
 
-/* Returns false if the round must end, because it has not read the job whose turn is next. A group
- * that has shown only held jobs does not end it, since very many of those may follow. */
+/* Serves the group at the root of the heap: admits its next job or a more urgent one without a
+ * group, or removes the group from the heap if it has no job to offer. Returns false if the round
+ * must stop, because it has not read the job whose turn is next. */
 static bool serve_by_peeking(stride_scheduler *self, eligible_group *group)
 {
     jobq__candidate *next;
-    bool is_unknown;
+    bool may_be_unread;
 
     if (!group->candidates)
         return false;
-    next = jobq__candidates_next(group->candidates, &is_unknown);
+    next = jobq__candidates_next(group->candidates, &may_be_unread);
     if (!next) {
+        /* A group that has used up the jobs that were read must not be overtaken. But if all of
+         * them were held back, very many more may be, so the other groups do not wait for it. */
+        const bool needs_more_candidates = may_be_unread && group->has_admitted;
+
         remove_root(self);
-        return !(is_unknown && group->has_admitted);
+        return !needs_more_candidates;
     }
 
     if (!admit_more_urgent_job(self, next->job.priority)) {
@@ -333,6 +356,7 @@ static bool serve_by_peeking(stride_scheduler *self, eligible_group *group)
     return true;
 }
 
+/* Admits the group's first job without having read it. The group has only its base lane. */
 static void serve_by_count(stride_scheduler *self, eligible_group *group)
 {
     advance_turn(self, group);
@@ -340,7 +364,7 @@ static void serve_by_count(stride_scheduler *self, eligible_group *group)
     admit_from_lane(self, group, &group->state->base);
 }
 
-static void add_admissions(const stride_scheduler *self, const jobq__group_state *group)
+static void add_admissions_to_commit(const stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__txn *txn = self->round->txn;
 
@@ -349,7 +373,7 @@ static void add_admissions(const stride_scheduler *self, const jobq__group_state
             const jobq_admission admission = {
                 .group = jobq__lane_name(txn, group->name, lane->selectors),
                 .count = lane->admitting,
-                .mark = group->arrived,
+                .mark = group->arrived, /* reported back if the lane has too few jobs */
                 .flags = admission_flags(self, group, lane)};
 
             jobq__txn_admit(txn, &admission);
@@ -357,7 +381,7 @@ static void add_admissions(const stride_scheduler *self, const jobq__group_state
 }
 
 void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
-                        size_t group_count, jobq__place last)
+                        size_t group_count, jobq__place last_loaded)
 {
     stride_scheduler self = {
         .round = round, .queue = queue, .demand = jobq__queue_admissible(queue, round->demand)};
@@ -376,7 +400,8 @@ void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__grou
         eligible_group *next = find_next_group(&self);
 
         /* A group that this round has not loaded may come first. The next round loads it. */
-        if (!next || is_before(last, next->place) || may_overtake_wait_list(&self, next->place))
+        if (!next || is_before(last_loaded, next->place) ||
+            may_overtake_wait_list(&self, next->place))
             break;
         if (!peeks)
             serve_by_count(&self, next);
@@ -385,5 +410,5 @@ void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__grou
     }
     finish_candidates(&self);
     for (size_t i = 0; i < self.count; i++)
-        add_admissions(&self, self.eligible[i].state);
+        add_admissions_to_commit(&self, self.eligible[i].state);
 }

@@ -7,10 +7,17 @@
  * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
  * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
  *
- * The queue's record has how much of each selector's limit is in use, and names the "wait lists". A
- * wait list is a sorted range of keys, one for each lane that waits for the same "condition": room
- * in certain selectors, and no more urgent work. A group's record has its lanes. lanes.h has an
- * example.
+ * A lane's "condition" is what its next job needs: room in the limits of certain selectors, and a
+ * high enough priority. A "wait list" is a range of keys, one for each lane with the same
+ * condition. It is sorted by "turn", the virtual time at which a lane is served next (fairness.h).
+ *
+ * For example, each customer is a group, and the job name Export has a concurrency of 2. Each
+ * customer's waiting exports are then one lane, and all those lanes are in one wait list. A "round"
+ * (an iteration of the coordinator) reads that list only while fewer than 2 exports are ready or
+ * running.
+ *
+ * The queue's record has the "usage" of each selector (how much of its limit is in use), followed
+ * by the conditions of the wait lists. A group's record has its lanes.
  */
 #include "orchestration/limits/lanes.h"
 
@@ -22,7 +29,7 @@ enum { END, MORE };
 /* ---- the usage of selectors ------------------------------------------------------------------ */
 
 /* Finds the selector's usage, or adds an unused one. Returns NULL after an error. */
-static jobq__usage *find_usage(jobq__queue_lanes *queue, jobq_slice id)
+static jobq__usage *find_or_add_usage(jobq__queue_lanes *queue, jobq_slice id)
 {
     jobq__selector_usage **link = &queue->usages;
 
@@ -34,14 +41,15 @@ static jobq__usage *find_usage(jobq__queue_lanes *queue, jobq_slice id)
         return NULL;
     (*link)->id = id;
     (*link)->usage.rule = jobq__rule_for_selector(queue->txn, queue->rules, id);
-    /* The usage is lost if the queue's state is rebuilt, and must not become negative then. */
+    /* Repairing a damaged queue record drops the selectors' counts, so jobs may end that were never
+     * counted here. This flag keeps the counts from becoming negative. */
     (*link)->usage.is_rebuilt = true;
     return &(*link)->usage;
 }
 
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
 {
-    const jobq__usage *usage = find_usage(queue, id);
+    const jobq__usage *usage = find_or_add_usage(queue, id);
 
     return usage ? *usage : (jobq__usage){0};
 }
@@ -50,7 +58,7 @@ void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors
                                   uint8_t new_flags, int64_t count)
 {
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
-        jobq__usage *usage = find_usage(queue, id);
+        jobq__usage *usage = find_or_add_usage(queue, id);
 
         if (usage)
             jobq__usage_change(usage, old_flags, new_flags, count);
@@ -62,7 +70,7 @@ int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
     int64_t room = INT32_MAX;
 
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
-        const jobq__usage *usage = find_usage(queue, id);
+        const jobq__usage *usage = find_or_add_usage(queue, id);
 
         room = usage ? jobq__min(room, jobq__usage_room(usage)) : 0;
     }
@@ -111,7 +119,8 @@ static jobq__condition decode_condition(jobq__decoder *in)
 
 /* ---- wait lists ------------------------------------------------------------------------------ */
 
-/* A key consists of its kind, the condition, the turn and the lane's name. */
+/* Writes the prefix that all keys of a wait list share to the transaction's encoding buffer, and
+ * returns that buffer. A complete key continues with the lane's turn and name. */
 static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -150,7 +159,9 @@ jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *
     return jobq__decode_rest(&in);
 }
 
-/* Records that a lane waits in the list with this condition, with or without a key. */
+/* Finds or adds the wait list for a condition, and marks it as not empty. `has_key` is false for a
+ * lane of the hidden default group, which has the jobs without a group. Every round loads that
+ * group, so its lanes need no keys to be found. */
 static void register_wait_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
 {
     jobq__wait_list **link = &queue->lists;
@@ -185,7 +196,7 @@ bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priorit
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
 {
     while (jobq__decode_byte(in) == MORE) {
-        jobq__usage *usage = find_usage(queue, decode_selectors(in));
+        jobq__usage *usage = find_or_add_usage(queue, decode_selectors(in));
         jobq__decoder fields = jobq__decoder_of(jobq__decode_bytes(in));
 
         if (usage)
@@ -196,7 +207,7 @@ void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
         register_wait_list(queue, decode_condition(in), /* has_key */ true);
 }
 
-static bool is_awaited(const jobq__queue_lanes *queue, jobq_slice id)
+static bool has_lane_waiting_for(const jobq__queue_lanes *queue, jobq_slice id)
 {
     for (const jobq__wait_list *list = queue->lists; list; list = list->next)
         if (has_lanes(list) && jobq__selectors_include(list->condition.selectors, id))
@@ -209,10 +220,11 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
     bool is_in_use = false;
 
     for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
-        /* The timer names a lane without a group, because it only has to cause a round. */
+        /* A rate limit sets a timer for when it allows the next start. A timer's subject names the
+         * group to load. This one only has to cause a round, so its group is empty. */
         const jobq_slice subject = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
         const bool has_waiting =
-            !jobq__usage_has_permit(&item->usage) && is_awaited(queue, item->id);
+            !jobq__usage_has_permit(&item->usage) && has_lane_waiting_for(queue, item->id);
 
         jobq__usage_end_round(queue->txn, &item->usage, subject, has_waiting);
         is_in_use |= !jobq__usage_is_zero(&item->usage);
@@ -257,6 +269,8 @@ void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
         (jobq__lane){.selectors = selectors, .stored_condition = condition, .condition = condition};
 }
 
+/* Finds the lane with these selectors, or appends it. Returns `base` if that fails the
+ * transaction. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors)
 {
     jobq__lane *lane = base;
@@ -272,6 +286,8 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
     return lane;
 }
 
+/* Even the base lane can have a condition: its first job may have too low a priority, or may match
+ * a selector in a group whose jobs must stay in order. */
 bool jobq__lane_is_conditional(const jobq__lane *lane)
 {
     return lane->selectors.n > 0 || lane->condition.selectors.n > 0 ||
@@ -295,7 +311,8 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 {
     for (const jobq__lane *lane = base; lane; lane = lane->next) {
-        /* The group's own counts describe a base lane that has not waited in a list. */
+        /* A base lane is stored only if it has a turn, which it gets by waiting for a condition.
+         * Whether it has jobs is known from the counts that state.c stores for the group. */
         if (!lane->has_jobs || (lane == base && lane->turn == 0))
             continue;
         jobq__buf_addc(out, MORE);
@@ -307,11 +324,12 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
     jobq__buf_addc(out, END);
 }
 
+/* Puts each lane of a group into the wait list for its current condition, and removes it from its
+ * old one. While the group's own limits are full, its lanes are in no list. */
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room)
 {
-    /* Jobs without a group belong to a hidden default group. Every round loads that group, so its
- * lanes need no keys to be found. */
+    /* The hidden default group needs none; see register_wait_list. */
     const bool needs_keys = jobq__group_is_visible(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {

@@ -13,6 +13,9 @@
  * For example, if the job name Export has a concurrency of 2, each customer's waiting exports are
  * one lane, and all those lanes are in one wait list. The coordinator reads that list only while
  * fewer than 2 exports are admitted (ready or running), so waiting exports cost nothing.
+ *
+ * A group is a set of jobs that share limits, here those of a customer. A "turn" is the virtual
+ * time at which a group or lane is served next. A "round" is one iteration of the coordinator.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
@@ -54,23 +57,28 @@ typedef struct {
 } jobq__queue_lanes;
 
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
-/* Sets the timers of the selectors' rates. Returns whether any selector's limit is in use. */
+/* Calls jobq__usage_end_round for each selector, which sets the timers for rate limits. Returns
+ * whether any selector's limit is in use. */
 bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
 /* Returns the bytes that jobq__queue_lanes_decode reads. Call the function above first. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
 
 /* Returns the usage and the rule of one selector. */
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
-/* These apply to each of the selectors; see jobq__usage_change and jobq__usage_room. */
+/* Calls jobq__usage_change for each selector in the set. */
 void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
                                   uint8_t new_flags, int64_t count);
+/* Returns how many more jobs all of the selectors allow, or INT32_MAX if none has a limit or
+ * pause. */
 int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
+/* Whether any of the selectors has a rate limit. */
 bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
 
 /* Whether a round that admits no job below `min_priority` could admit one with this condition. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority);
-/* Whether that is so for any lane in a wait list. Call it after the groups have been saved. */
+/* Whether the condition of any wait list that has lanes holds. Call it after the groups have been
+ * saved. */
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
 
 /* Returns the range of the list's first `limit` keys. */
@@ -90,7 +98,8 @@ typedef struct jobq__lane {
     jobq__condition stored_condition; /* as the last round left it */
     /* Not stored: */
     bool has_jobs; /* it may have blocked jobs */
-    /* Initially the lane's own selectors and any priority, because jobs may have arrived. */
+    /* What this round finds that the lane waits for. It starts as the lane's own selectors with
+     * JOBQ__TOP_PRIORITY, because new jobs may have made stored_condition obsolete. */
     jobq__condition condition;
     const jobq_peek_range *peeked; /* its first jobs, if this round has read them */
     int64_t admitting;             /* jobs that this round admits */
@@ -102,9 +111,11 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
 /* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors);
-/* Whether the lane belongs in a wait list. Otherwise its group's runnable key stands for it. */
+/* Whether the lane waits for a selector or for its priority, and so belongs in a wait list. Other
+ * lanes are found through the index of runnable groups (state.h). */
 bool jobq__lane_is_conditional(const jobq__lane *lane);
-/* Updates the keys of a group's lanes. While the group's own limits hold it back, it has none. */
+/* Puts a group's lanes into the wait lists for their current conditions. While the group's own
+ * limits are full, its lanes are in no list. */
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room);
 

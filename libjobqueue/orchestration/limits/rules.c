@@ -7,6 +7,9 @@
  *
  * Several rules can match a group. Each option then comes from the most specific rule that sets it,
  * so "customer-7" overrides "customer-*", which overrides "*".
+ *
+ * A group is a set of jobs that share limits, such as those of one customer. A rule's "subject" is
+ * the group, prefix, name, tag or argument that it applies to. An option that is not set is 0.
  */
 #include "orchestration/limits/rules.h"
 
@@ -15,7 +18,8 @@
 #include "config/settings.h"
 #include "config/validate.h"
 
-enum { MAX_WEIGHT = 1000 }; /* as for the option */
+enum { LAST_RULE_KIND = JOBQ__BY_GROUP };
+enum { MAX_WEIGHT = 1000 }; /* the largest `weight` that a limit accepts */
 
 bool jobq__rule_is_empty(const jobq__rule *rule)
 {
@@ -34,6 +38,7 @@ bool jobq__rule_has_selector(const jobq__shared_rule *item)
            item->kind == JOBQ__BY_ARGUMENT;
 }
 
+/* This omits paused_until_ms. Only shared rules can be pauses, and they store it separately. */
 static void encode_rule(jobq__buf *out, const jobq__rule *rule)
 {
     jobq__encode_int(out, rule->concurrency);
@@ -54,7 +59,7 @@ static jobq__rule decode_rule(jobq__decoder *in)
     rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
     rule.attribution = jobq__decode_bytes(in);
-    in->failed |= rule.ordered > JOBQ__ORDERED_YES;
+    in->failed |= rule.ordered > JOBQ__ORDERED_YES; /* the highest valid value */
     return rule;
 }
 
@@ -100,7 +105,7 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
     while (in.n > 0 && !in.failed && out->count < JOBQ_ARRAY_LENGTH(out->items)) {
         jobq__shared_rule *next = &out->items[out->count++];
 
-        next->kind = (jobq__rule_kind)jobq__decode_int_in(&in, 0, JOBQ__BY_GROUP);
+        next->kind = (jobq__rule_kind)jobq__decode_int_in(&in, 0, LAST_RULE_KIND);
         next->subject = jobq__decode_bytes(&in);
         next->rule = decode_rule(&in);
         next->rule.paused_until_ms = jobq__decode_int_in(&in, 0, JOBQ__UNTIL_RESUMED);
@@ -118,6 +123,8 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
     const jobq_slice key = jobq__shared_rules_key(txn);
     jobq__buf *value = jobq__txn_encoder(txn);
 
+    /* Workers see these flags with every fetch. LIMITED says that the whole queue has a limit.
+     * SELECTIVE says that each fetched job must be compared with the rules. */
     txn->flags &= (uint8_t) ~(JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE);
     if (!jobq__rule_is_empty(&rules->queue)) {
         txn->flags |= JOBQ_QUEUE_LIMITED;
@@ -151,6 +158,7 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group)
 {
+    /* Jobs without a group wait in a hidden group, which not even the prefix "*" covers. */
     if (jobq__rule_has_selector(item) || !jobq__group_is_visible(group))
         return false;
     if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
@@ -190,14 +198,15 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     jobq__rule exact;
 
     *out = (jobq__rule){.weight = 1};
-    /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
+    /* The rules are sorted by subject, so a longer prefix comes later and overrides a shorter
+     * one. */
     for (size_t i = 0; i < shared->count; i++)
         if (jobq__rule_covers_group(&shared->items[i], group))
             jobq__rule_override(out, &shared->items[i].rule);
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
         return false;
     jobq__rule_override(out, &exact);
-    if (out->ordered == JOBQ__ORDERED_YES)
+    if (out->ordered == JOBQ__ORDERED_YES) /* its jobs run one after another */
         out->concurrency = 1;
     return true;
 }

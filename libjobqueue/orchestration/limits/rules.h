@@ -3,8 +3,9 @@
  * How limits and pauses of jobs are stored, and which of them apply to a group of jobs. A rule is
  * one limit or pause as the user set it.
  *
- * A limit for one group has its own key, because there may be very many. All other rules of a queue
- * share one key, which every round of the coordinator reads.
+ * A group is a set of jobs that share limits, such as those of one customer. A limit for one group
+ * has its own key in the queue's key-value map, because there may be very many. All other rules of
+ * a queue are called "shared", because they are stored together under one key.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_RULES_H
 #define JOBQ_ORCHESTRATION_LIMITS_RULES_H
@@ -12,14 +13,17 @@
 #include "orchestration/coordinator/txn/txn.h"
 
 enum { JOBQ__MAX_SHARED_LIMITS = 100, JOBQ__MAX_PAUSES = 200 };
+/* The paused_until_ms of a pause without an end. */
 #define JOBQ__UNTIL_RESUMED JOBQ__RECORD_NUMBER_MAX
 
 typedef enum { JOBQ__ORDERED_UNSET, JOBQ__ORDERED_NO, JOBQ__ORDERED_YES } jobq__ordered;
 
 /* An option that the rule does not set is 0. `rate` and `per_ms` are set together. */
 typedef struct {
-    int64_t concurrency, rate, per_ms, weight;
-    jobq__ordered ordered;
+    int64_t concurrency;
+    int64_t rate, per_ms;    /* at most `rate` starts in any period of per_ms */
+    int64_t weight;          /* a group's share of the queue, relative to other groups */
+    jobq__ordered ordered;   /* whether a group's jobs run strictly one after another */
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
     jobq_slice attribution;  /* who set the rule (core/attribution.h) */
 } jobq__rule;
@@ -40,16 +44,16 @@ typedef struct {
 } jobq__shared_rule;
 
 typedef struct {
-    jobq__rule queue;
+    jobq__rule queue; /* the limit of the whole queue */
     /* The pauses and then the limits, each sorted by kind and subject. */
     jobq__shared_rule items[JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS];
     size_t count;
 } jobq__shared_rules;
 
 bool jobq__rule_is_empty(const jobq__rule *rule);
-/* Whether the rule is a pause that is over. The next round removes it. */
+/* Whether the rule is a pause that is over, but has not been removed yet. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule);
-/* Whether the rule is for a job name, a tag or an argument. */
+/* Whether the rule is for a "selector": a job name, a tag or an argument. */
 bool jobq__rule_has_selector(const jobq__shared_rule *item);
 /* Replaces the options that `specific` sets, and keeps the longer pause. */
 void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific);
@@ -62,14 +66,15 @@ jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group);
 void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *rule);
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn);
-/* Like jobq__rule_decode. */
+/* Returns false if the stored rules are unreadable. `out` is then empty, as it is if none exist. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
-/* Also sets the queue's flags. */
+/* Stores the rules, and updates JOBQ_QUEUE_LIMITED and JOBQ_QUEUE_SELECTIVE in txn->flags. */
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
 /* Returns the rule's group, its prefix followed by "*", or "" for a selector. */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
-/* Whether the rule is for this group or a prefix of it. Not even "*" covers the default group. */
+/* Whether the rule is for this group or a prefix of it. Not even "*" covers the hidden group in
+ * which jobs without a group wait. */
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group);
 bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared,
                            jobq_slice group);

@@ -25,8 +25,9 @@ _Static_assert((1 + JOBQ__TAGS_MAX) * ID_SIZE <= JOBQ__SELECTOR_SET_SIZE,
 
 /* ---- selectors ------------------------------------------------------------------------------- */
 
-/* An id has 42 bits, as digits from '0' to 'o'. With the most rules that a queue can have, the
- * chance that two ids are equal is 1 in 100 million. Their rules would then apply to both. */
+/* Computes the id of a rule's selector: 42 bits of a hash, as 7 characters from '0' to 'o' with 6
+ * bits each. With the most rules that a queue can have, the chance that two ids are equal is 1 in
+ * 100 million. Each of the two rules would then also apply to the jobs of the other. */
 static void write_id(const jobq__shared_rule *item, char id[ID_SIZE])
 {
     const char kind = (char)item->kind;
@@ -87,7 +88,7 @@ jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice 
         if (jobq__slice_equal(id, jobq__slice(item_id, ID_SIZE)))
             return rules->items[i].kind;
     }
-    return JOBQ__BY_NAME;
+    return JOBQ__BY_NAME; /* not reached: callers pass the id of an existing rule */
 }
 
 /* ---- sets of selectors ----------------------------------------------------------------------- */
@@ -169,7 +170,8 @@ jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rul
             !selects_job(txn, item, display_name, &fields, body))
             continue;
         write_id(item, selectors + n);
-        /* A selector can have both a pause and a limit. */
+        /* The id is kept only if it is new. A selector with both a pause and a limit matches
+         * twice. */
         if (!has_id(jobq__slice(selectors, n), jobq__slice(selectors + n, ID_SIZE)))
             n += ID_SIZE;
     }

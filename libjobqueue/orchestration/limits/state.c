@@ -7,9 +7,15 @@
  *     GROUP, name             the usage of the group's limits, its next turn, and its lanes
  *     RUNNABLE, turn, name    an index of the groups that could start a job, in serving order
  *
- * A "turn" is the virtual time at which a group is served next (fairness.h). A "lane" is the part
- * of a group's blocked jobs that matches the same limits of names, tags and arguments (lanes.h).
  * The keys of an idle group or queue are deleted. The end of the file rebuilds damaged records.
+ *
+ * - A "round" is one iteration of the coordinator.
+ * - A "group" is a set of jobs that share limits. They are "blocked" until a round "admits" them,
+ *   which makes them ready. The "usage" counts how much of the limits is in use (usage.h).
+ * - A "turn" is the virtual time at which a group is served next (fairness.h).
+ * - A "selector" is a job name, tag or argument that has a limit or pause.
+ * - A "lane" has the blocked jobs of a group that match the same selectors. The "base" lane has
+ *   none. Lanes that wait for a selector are indexed in "wait lists" instead of RUNNABLE (lanes.h).
  */
 #include "orchestration/limits/state.h"
 
@@ -50,6 +56,7 @@ static bool decode_queue(jobq__txn *txn, jobq_slice value, jobq__queue_state *ou
 
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
 {
+    /* `unreadable` names the damaged record for error messages. */
     out->unreadable = jobq__shared_rules_load(txn, &out->rules) ? NULL : "the queue's limit";
     if (!decode_queue(txn, jobq__txn_get(txn, queue_key(txn)), out))
         out->unreadable = "the state of the queue's groups";
@@ -76,7 +83,7 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 {
     bool uses_selectors;
 
-    if (queue->active_groups <= 0)
+    if (queue->active_groups <= 0) /* without groups, all wait lists are empty */
         queue->lanes.lists = NULL;
     uses_selectors = jobq__queue_lanes_end_round(&queue->lanes);
     jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""),
@@ -90,7 +97,9 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count)
 {
-    /* A job that waits for a retry holds up its ordered group, but not the rest of the queue. */
+    /* The flag ORDERED lets a job keep its concurrency slot while it waits for a retry, so that its
+     * group stays in order. That must not hold up the rest of the queue, so the flag is ignored
+     * here. */
     const uint8_t mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
 
     jobq__usage_change(&queue->usage, old_flags & mask, new_flags & mask, count);
@@ -137,6 +146,7 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
+/* Adds, moves or deletes the group's key in the RUNNABLE index. A turn of 0 stands for no key. */
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
@@ -174,6 +184,7 @@ bool jobq__group_has_room(const jobq__group_state *group)
     return !group->unreadable && jobq__usage_room(&group->usage) > 0;
 }
 
+/* `arrived` and `taken` are running totals of the jobs that have entered and left the base lane. */
 void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken)
 {
     group->arrived = arrived;
@@ -181,6 +192,8 @@ void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t t
     group->base.has_jobs = arrived > taken;
 }
 
+/* Corrects the number of jobs in the base lane to `count`. The totals must never decrease, so this
+ * counts all earlier jobs as taken, and `count` jobs as newly arrived. */
 void jobq__group_recount(jobq__group_state *group, int64_t count)
 {
     if (group->arrived - group->taken != count)
@@ -250,7 +263,7 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     update_runnable_key(txn, queue, group);
     jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
                             jobq__group_has_room(group));
-    if (!jobq__group_is_visible(group->name))
+    if (!jobq__group_is_visible(group->name)) /* the hidden group of jobs without a group */
         queue->has_default_group = is_active;
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;
@@ -262,11 +275,14 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
 
 /* ---- damaged records ------------------------------------------------------------------------- */
 
+/* Replaces the queue's record by one that is computed from the records of its groups. Its virtual
+ * clock restarts at the earliest turn of a runnable group. */
 static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* The scan of all groups finds their wait lists again. */
+    /* scan_from and may_lack_keys make the next rounds visit every group, which restores the wait
+     * lists. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .may_lack_keys = true,
                                .lanes = {.txn = txn},
@@ -290,8 +306,8 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         put_queue(txn, &queue);
 }
 
-/* Only the group's blocked jobs tell which lanes it has. */
-static void find_lanes(jobq__txn *txn, jobq__group_state *group)
+/* Lists all blocked jobs of the group, and adds the lanes in which they are to `group`. */
+static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
     jobq_list_params list = {.queue = txn->queue,
@@ -314,8 +330,9 @@ static void find_lanes(jobq__txn *txn, jobq__group_state *group)
     jobq__batch_free(&page);
 }
 
-/* The number of blocked jobs is unknown, so a huge one is assumed. The first admission that finds
- * too few jobs corrects the count. */
+/* Replaces a group's record by one with no usage and the earliest possible turn. The number of
+ * blocked jobs is unknown, so a huge one is assumed. The first admission that finds too few jobs
+ * corrects the count. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),
@@ -324,7 +341,7 @@ static void rebuild_group(jobq__txn *txn, jobq_slice key)
                                .usage = {.is_rebuilt = true}};
 
     jobq__lane_init(&group.base, jobq__slice_text(""));
-    find_lanes(txn, &group);
+    rebuild_lanes(txn, &group);
     put_group(txn, key, &group);
 }
 

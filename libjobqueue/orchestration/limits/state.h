@@ -11,6 +11,10 @@
  *
  * Turns are points on a virtual clock. Each admission moves the clock to the group's turn, and
  * postpones the group's next turn by an amount that is inversely proportional to its weight.
+ *
+ * A "round" is one iteration of the coordinator. A "lane" has the blocked jobs of a group that
+ * match the same "selectors", which are the job names, tags and arguments that have a limit or
+ * pause.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_STATE_H
@@ -22,25 +26,27 @@ typedef struct {
     jobq__usage usage; /* of all groups together */
     int64_t clock;     /* the turn of the latest admission */
     int64_t active_groups, runnable_groups;
-    bool has_default_group; /* JOBQ__DEFAULT_GROUP is active */
+    bool has_default_group; /* the hidden group of the jobs without a group is active */
     jobq__queue_lanes lanes;
-    /* How many more groups and jobs than it could admit the next round examines, because the last
-     * one found held or removed jobs in front. */
+    /* How many extra groups and jobs the next round reads. It is above 0 if the last round found
+     * that the first ones were held back or deleted. */
     int64_t lookahead;
-    /* After a prefix rule has changed, the active groups are examined page by page. This is the
-     * name at which the next page starts. It is absent if no such scan is in progress. */
+    /* After a limit for a prefix such as "customer-*" has changed, the active groups are examined
+     * page by page. This is the name at which the next page starts, or NULL outside such a scan. */
     jobq_slice scan_from;
     bool may_lack_keys; /* a runnable group's second key may be missing, because of damage */
-    /* The record that is unreadable, or NULL. Such a state must not be used or saved. */
+    /* NULL, or a description of the record that could not be decoded, for error messages. The state
+     * must then not be used or saved. */
     const char *unreadable;
 } jobq__queue_state;
 
 typedef struct {
     jobq_slice name;
     jobq__usage usage;
-    jobq__lane base; /* the first of its lanes */
-    /* The jobs that have become blocked in that lane, and those known to have left. The difference
-     * is an upper bound, because blocked jobs are cancelled and cleared without notice. */
+    jobq__lane base; /* the lane without selectors, and the head of the list of lanes */
+    /* Running totals of the jobs that have entered the base lane, and of those known to have left
+     * it. The difference is an upper bound of its size, because the store does not report the
+     * deletion of blocked jobs. */
     int64_t arrived, taken;
     int64_t turn;
     /* What the store has: */
@@ -70,15 +76,16 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
 /* Whether the group's own limits allow another job. */
 bool jobq__group_has_room(const jobq__group_state *group);
-/* Neither count may decrease: when the store finds a lane empty, it reports the value that
- * `arrived` had at that admission, and a later round compares it with these counts. */
+/* Sets both totals, and base.has_jobs from them. Neither may decrease: when an admission finds the
+ * lane empty, the store reports the value that `arrived` had then, and a later round raises `taken`
+ * to that value. */
 void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken);
-/* Records that the base lane has at most `count` jobs, apart from arrivals in the journal. */
+/* Corrects the totals so that their difference is `count`, after the whole base lane was read. */
 void jobq__group_recount(jobq__group_state *group, int64_t count);
 
-/* Replaces the state of a group, or of the queue if `group` is absent. The queue's counts become
- * the sums of its groups. A group forgets its admitted jobs, and assumes that it has blocked ones.
- * Both forget recent starts. */
+/* Rebuilds the state of a group, or of the queue if group.p is NULL, if it cannot be decoded. The
+ * queue's counts become the sums of its groups. A group forgets its admitted jobs, and assumes that
+ * it has blocked ones. Both forget the recent starts that count towards a rate limit. */
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group);
 
 /* Returns the group's name in the key of its state or of its rule. */

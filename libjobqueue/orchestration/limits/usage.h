@@ -7,7 +7,8 @@
  * returns one period after the job starts, or at once if the job does not start. No period can
  * therefore contain more than `rate` starts.
  *
- * The counts depend only on the jobs' admission flags, so they stay right when the limits change.
+ * The counts follow the JOBQ_ADMISSION_* flags that the store keeps with each job, so they stay
+ * right when the limits change. They are updated in each iteration ("round") of the coordinator.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_USAGE_H
 #define JOBQ_ORCHESTRATION_LIMITS_USAGE_H
@@ -20,10 +21,11 @@ typedef struct {
     int64_t retrying;    /* jobs of an ordered group that keep their slot until their retry */
     int64_t unstarted;   /* admitted jobs that have a permit and have not started */
     int64_t started;     /* permits of started jobs that have not returned yet */
-    jobq_slice starts;   /* those starts as encoded pairs of time and count, oldest first, */
-    int64_t new_starts;  /* except for the ones that this transaction has seen */
+    jobq_slice starts;   /* those starts as encoded pairs of time and count, oldest first */
+    int64_t new_starts;  /* the part of `started` that is not in `starts` yet */
     int64_t timer_at_ms; /* the timer that was set for this group or queue, or 0 */
-    /* The counts replace an unreadable record, so jobs may end that they do not include. */
+    /* The counts may have been reset after damage. Jobs that they do not include may then end, so
+     * they are kept from falling below 0. */
     bool is_rebuilt;
 } jobq__usage;
 
@@ -44,9 +46,10 @@ bool jobq__usage_is_zero(const jobq__usage *usage);
  * the admitted jobs start. */
 int64_t jobq__usage_next_permit_at(const jobq__usage *usage);
 
-/* Assigns times to the new starts. Then sets a timer if the passing of time alone will let a
- * waiting job start, or will make the usage zero. `subject` is the group's name, or empty for the
- * queue. */
+/* Adds the new starts to `starts`. Then sets a timer if the passing of time alone will let a
+ * blocked job start, or will make the usage zero. `subject` identifies the timer, and is the name
+ * of a group, for example, or empty for the queue. `has_waiting` says whether blocked jobs
+ * exist. */
 void jobq__usage_end_round(jobq__txn *txn, jobq__usage *usage, jobq_slice subject,
                            bool has_waiting);
 

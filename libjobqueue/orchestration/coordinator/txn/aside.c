@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * A dead-letter area, with automatic retries, for the coordinator (../round.h). An input (a timer,
- * or an entry of the queue's event log) that makes a round fail is "set aside": it is moved to a
- * key of its own, together with the error, so that the other inputs can proceed.
+ * A dead-letter area, with automatic retries, for the coordinator, which applies a queue's limits,
+ * schedules and flows in iterations called "rounds" (../round.h). A round's inputs are timers and
+ * entries of the journal, the queue's event log. An input that makes a round fail is "set aside":
+ * it is moved to a key of its own, together with the error, so that the other inputs can proceed.
  *
  * One more key, the jobq__aside_retry, says when to try these inputs again:
  *
- * 1. When it is due, a round processes a page of them, and stores a cursor and at_ms = 0.
- * 2. The next round is an ordinary one, so that new inputs do not starve. It sets at_ms to now if
- *    pages remain, and otherwise to the end of a delay that doubles from 1 s to 60 s.
+ * 1. When it is due, a round processes a page of them. It stores a cursor, but no next time.
+ * 2. The next round is an ordinary one, so that new inputs do not starve. It schedules the next
+ *    retry: at once if pages remain, and otherwise after a delay that doubles from 1 s to 60 s.
  * 3. When no input is left, that round deletes the key instead.
  */
 #include "orchestration/coordinator/txn/aside.h"
@@ -21,9 +22,11 @@
 #include "util/str.h"
 
 enum { MIN_DELAY_MS = 1000, MAX_DELAY_MS = 60000 };
+enum { UNSCHEDULED = 0 }; /* the at_ms of a retry whose time the next ordinary round must set */
 
 /* ---- inputs ---------------------------------------------------------------------------------- */
 
+/* Encodes all fields of an input, in the order in which jobq__aside_decode reads them. */
 static jobq_slice encode_input(jobq__txn *txn, const jobq__input *input)
 {
     const jobq_journal_entry *entry = &input->entry;
@@ -66,7 +69,8 @@ bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out)
     return true;
 }
 
-/* The claim's token distinguishes the rounds of one millisecond. */
+/* Returns a unique key for the input at `position` in this round. Keys sort by time. `claim`, the
+ * random id of the round's lock, distinguishes the rounds of one millisecond. */
 static jobq_slice new_key(jobq__txn *txn, size_t position)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -80,13 +84,15 @@ static jobq_slice new_key(jobq__txn *txn, size_t position)
 
 void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position)
 {
+    /* An input without a problem gets a NULL value, which deletes its key if it has one. */
     const jobq_slice value = input->problem.p ? encode_input(txn, input) : jobq__slice(NULL, 0);
 
     if (!jobq__slice_equal(value, input->aside.value))
         jobq__txn_put(txn, input->aside.key.p ? input->aside.key : new_key(txn, position), value);
 }
 
-/* Returns the first flow id in bytes whose format may be unknown, or an absent slice. */
+/* Returns the first text in `bytes` that looks like a flow id, or a NULL slice. It searches instead
+ * of decoding, because the input may be damaged. */
 static jobq_slice find_flow_id(jobq_slice bytes)
 {
     const size_t n = JOBQ_FLOW_ID_SIZE - 1;
@@ -97,6 +103,8 @@ static jobq_slice find_flow_id(jobq_slice bytes)
     return jobq__slice(NULL, 0);
 }
 
+/* Writes, for example, `a timer of schedule "report"`. jobq__lane_group removes the internal suffix
+ * that the name of a group of jobs may have, and leaves other names unchanged. */
 void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SIZE])
 {
     const jobq_journal_entry *entry = &input->entry;
@@ -121,6 +129,7 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
         name = entry->id.p ? entry->id : jobq__lane_group(entry->group);
     }
 
+    /* A name that is empty or internal would tell the user nothing. */
     if (!jobq__group_is_visible(name)) {
         jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);
         return;
@@ -136,6 +145,7 @@ static jobq_slice retry_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_ASIDE_RETRY, jobq__slice(NULL, 0));
 }
 
+/* Stores the retry, and requests a round for its time, or at once if it is unscheduled. */
 static void save_retry(jobq__txn *txn, jobq__aside_retry retry)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
@@ -152,8 +162,8 @@ void jobq__aside_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, retry_key(txn));
 }
 
-/* The record is only a reminder. If it is unreadable, or too far ahead because the clock has
- * stepped back, the backoff starts again. */
+/* If the stored retry is unreadable, or too far ahead because the clock has stepped back, this
+ * returns an unscheduled one with the shortest delay. No input is lost by that. */
 jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, retry_key(txn)));
@@ -195,18 +205,21 @@ size_t jobq__aside_read(jobq__txn *txn, const jobq__aside_retry *retry, jobq__in
     return count;
 }
 
+/* Step 1 at the top of this file. `next` is a NULL slice after the last page. */
 void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice next)
 {
     if (!next.p)
         retry.delay_ms = jobq__min(2 * retry.delay_ms, MAX_DELAY_MS);
-    save_retry(txn, (jobq__aside_retry){.delay_ms = retry.delay_ms, .cursor = next});
+    save_retry(
+        txn, (jobq__aside_retry){.at_ms = UNSCHEDULED, .delay_ms = retry.delay_ms, .cursor = next});
 }
 
-void jobq__aside_end_round(jobq__txn *txn, jobq__aside_retry retry, bool has_added)
+/* Steps 2 and 3 at the top of this file. */
+void jobq__aside_end_ordinary_round(jobq__txn *txn, jobq__aside_retry retry, bool has_set_aside)
 {
-    if (!retry.exists && !has_added)
+    if (!retry.exists && !has_set_aside)
         return;
-    if (retry.at_ms == 0 && !has_added) {
+    if (retry.at_ms == UNSCHEDULED && !has_set_aside) {
         jobq_kv_range first = aside_range(txn, /* limit */ 1);
 
         if (!jobq__txn_next_page(txn, &first)) {
@@ -214,7 +227,7 @@ void jobq__aside_end_round(jobq__txn *txn, jobq__aside_retry retry, bool has_add
             return;
         }
     }
-    if (retry.at_ms == 0)
+    if (retry.at_ms == UNSCHEDULED)
         retry.at_ms = txn->now_ms + (retry.cursor.p ? 0 : retry.delay_ms);
     save_retry(txn, retry);
 }
@@ -225,7 +238,7 @@ void jobq__aside_retry_now(jobq__txn *txn)
         save_retry(txn, (jobq__aside_retry){.at_ms = txn->now_ms, .delay_ms = MIN_DELAY_MS});
 }
 
-/* This needs no claim: a round that has read such an input can at worst store it again. */
+/* This need not lock the queue: a concurrent round can at worst store a deleted input again. */
 int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue)
 {
     jobq__txn txn;

@@ -18,7 +18,7 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
 
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     key = jobq__txn_key(&txn, kind, queue);
-    /* This needs no claim, because concurrent writers store the same value. */
+    /* This needs no lock, because concurrent writers store the same value. */
     if (!jobq__txn_get(&txn, key).p) {
         jobq__txn_put(&txn, key, jobq__slice_text(""));
         jobq__txn_commit(&txn);
@@ -28,6 +28,7 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
     return rc;
 }
 
+/* Whether the key has a valid queue name after its first byte. Damaged keys are ignored. */
 static bool names_a_queue(jobq_slice key)
 {
     return jobq__is_queue_name(jobq__slice((const char *)key.p + 1, key.n - 1));
@@ -70,7 +71,7 @@ int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq
     int rc;
 
     do {
-        jobq__txn txn; /* one for each page, because it keeps what it has read */
+        jobq__txn txn; /* one per page, because it keeps all that it reads in memory */
 
         jobq__txn_init(&txn, store, queue);
         page = jobq__txn_prefix_range(&txn, prefix, PAGE_KEYS);
@@ -89,6 +90,7 @@ int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq
     return rc;
 }
 
+/* `kind` selects the queues from the index, and `visited_kind` the keys within each of them. */
 int jobq__index_each_key(jobq__store *store, jobq__key_kind kind, jobq__key_kind visited_kind,
                          jobq__key_visitor visit, void *context)
 {

@@ -7,9 +7,12 @@
  * own commit. ../round.c then appends them to the destination's journal (its event log), possibly
  * more than once. The destination ignores the numbers that it has seen. These keys are used:
  *
- *     OUTBOX, destination, NUL, number   a message, or nothing if it has been delivered
+ *     OUTBOX, destination, NUL, number   a message; empty if delivered but perhaps not processed
  *     LAST_SENT, destination             a counter with the last number that was assigned
  *     LAST_RECEIVED, source              a counter with the last number that arrived
+ *
+ * A flow is a chain, batch or graph of jobs, and an event says, for example, that one of them is
+ * done. A "round" is one iteration of the coordinator, the code that processes a queue's journal.
  */
 #include "orchestration/coordinator/txn/outbox.h"
 
@@ -23,8 +26,9 @@ enum { STORED_LIMIT = 500 /* messages that one round reads */, RETRY_MS = 500 };
 
 enum { NUMBER_SIZE = 8, MAX_MISSING = 500 };
 
+/* The value of a LAST_SENT or LAST_RECEIVED key. The former uses only `last`. */
 typedef struct {
-    int64_t last;
+    int64_t last;       /* the highest message number so far */
     int64_t lost;       /* how many numbers were skipped and have not arrived since */
     jobq_slice missing; /* up to MAX_MISSING of those numbers, encoded */
 } counter;
@@ -39,7 +43,7 @@ static bool decode_counter(jobq_slice value, counter *out)
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
 }
 
-/* Fails the transaction if the counter is unreadable. */
+/* Returns zeros if the key does not exist. Fails the transaction if the counter is unreadable. */
 static counter get_counter(jobq__txn *txn, jobq_slice key)
 {
     counter found;
@@ -62,15 +66,19 @@ static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-/* Records a number that has arrived. Returns false if it had arrived before. Waiting for a skipped
- * number would stop all later flows too. */
-static bool record_received_number(jobq__txn *txn, counter *received, int64_t number)
+/* Adds a message number to `received`. Returns false if the message is a duplicate.
+ *
+ * Numbers are accepted out of order, because waiting for one that failed would stop all later flows
+ * too. If 7 arrives after 4, then 5 and 6 are listed as missing, and each is still accepted
+ * once. */
+static bool mark_received_if_new(jobq__txn *txn, counter *received, int64_t number)
 {
     jobq__decoder in = jobq__decoder_of(received->missing);
     jobq__buf *missing = jobq__txn_encoder(txn);
     const int64_t last = received->last;
     bool was_missing = false;
 
+    /* The new list has the old missing numbers except this one, and then those that it skips. */
     while (in.n >= NUMBER_SIZE) {
         const int64_t skipped = jobq__decode_int(&in);
 
@@ -95,15 +103,16 @@ static bool record_received_number(jobq__txn *txn, counter *received, int64_t nu
 /* ---- messages -------------------------------------------------------------------------------- */
 
 typedef struct {
-    jobq_slice source; /* absent if the message did not come from an outbox */
-    int64_t number, sent_at_ms, count;
+    jobq_slice source; /* the sending queue; NULL if the message bypassed the outbox */
+    int64_t number, sent_at_ms;
+    int64_t count; /* of events */
     jobq_slice events;
     bool is_unreadable;
 } message;
 
-/* Empties the list. */
-static jobq_slice encode_message(jobq__txn *txn, jobq__event_list *list, jobq_slice source,
-                                 int64_t number)
+/* Returns an encoded message with the events of `list`, and empties the list. */
+static jobq_slice drain_into_message(jobq__txn *txn, jobq__event_list *list, jobq_slice source,
+                                     int64_t number)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
 
@@ -120,7 +129,8 @@ static jobq_slice encode_message(jobq__txn *txn, jobq__event_list *list, jobq_sl
     return jobq__txn_sealed(txn);
 }
 
-/* `events` is absent if the message is not for flows, or is unreadable. */
+/* The first byte of a message names the module that it is for. The result has no events if that is
+ * not the module for flows, or if the message is unreadable. */
 static message decode_message(jobq__decoder in)
 {
     message decoded = {0};
@@ -143,10 +153,12 @@ static message message_of(const jobq_journal_entry *entry)
                                                : (message){0};
 }
 
+/* A message for the transaction's own queue is appended by the commit itself. It cannot be
+ * duplicated, so it needs neither a source nor a number. */
 void jobq__event_list_append(jobq__event_list *list, jobq__txn *txn)
 {
     if (list->count > 0)
-        jobq__txn_append(txn, encode_message(txn, list, jobq__slice(NULL, 0), /* number */ 0));
+        jobq__txn_append(txn, drain_into_message(txn, list, jobq__slice(NULL, 0), /* number */ 0));
 }
 
 /* ---- receiving ------------------------------------------------------------------------------- */
@@ -176,7 +188,7 @@ jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry
         return decoded.events;
     key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source);
     received = get_counter(txn, key);
-    if (!record_received_number(txn, &received, decoded.number))
+    if (!mark_received_if_new(txn, &received, decoded.number))
         return jobq__slice(NULL, 0);
     put_counter(txn, key, received);
     return decoded.events;
@@ -209,11 +221,12 @@ void jobq__outbox_free(jobq__outbox *outbox)
     jobq__buf_free(&outbox->written);
 }
 
+/* Adds the events collected for a destination to the transaction, as its next numbered message. */
 static void store_message(jobq__outbox *outbox, destination *to)
 {
     jobq__txn *txn = outbox->txn;
     const int64_t number = get_counter(txn, to->last_sent_key).last + 1;
-    jobq_kv item = {.value = encode_message(txn, &to->list, txn->queue, number)};
+    jobq_kv item = {.value = drain_into_message(txn, &to->list, txn->queue, number)};
     jobq__buf *key = jobq__txn_encoder(txn);
 
     jobq__buf_addc(key, JOBQ__KEY_OUTBOX);
@@ -255,7 +268,7 @@ void jobq__outbox_store(jobq__outbox *outbox)
 {
     for (destination *to = outbox->destinations; to; to = to->next)
         store_message(outbox, to);
-    /* This process may die before it has delivered the messages. */
+    /* Request another round, in case this process dies before it has delivered the messages. */
     if (!jobq__outbox_is_empty(outbox))
         jobq__txn_wake_by(outbox->txn, outbox->txn->now_ms + RETRY_MS);
 }

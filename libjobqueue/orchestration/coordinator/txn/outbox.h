@@ -2,11 +2,15 @@
  *
  * Sends events from one queue to another exactly once, although a commit can change only one queue.
  *
- * A round of the coordinator stores numbered messages in its own queue's keys, the outbox. After
- * its commit, the process appends them to the journals of their destinations, oldest first. A
- * message may be appended more than once, so the destination ignores numbers that it has seen. It
- * remembers skipped numbers, because a message that it has set aside (aside.h) arrives late. The
- * events in a message are opaque here (flows/format.h).
+ * The events are those of flows (chains, batches and graphs), and are opaque here (flows/format.h).
+ * They are produced by a "round", one iteration of a queue's coordinator (../round.h):
+ *
+ * 1. The round packs them into numbered messages, and commits those to its own queue's keys, the
+ *    outbox.
+ * 2. It then appends the messages to the journals (event logs) of their destinations, oldest first.
+ *    After a crash, this may happen twice.
+ * 3. The destination ignores the numbers that it has seen. It remembers skipped numbers, because a
+ *    message that it could not process is retried later (aside.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
@@ -50,7 +54,7 @@ typedef struct {
     jobq__buf written; /* an array of the jobq_kv that this round has added */
 } jobq__outbox;
 
-/* Call before the claim is taken, whose read then includes the stored messages. */
+/* Call before the round locks the queue, so that the same store call also fills `stored`. */
 void jobq__outbox_init(jobq__outbox *outbox, jobq__txn *txn);
 void jobq__outbox_free(jobq__outbox *outbox);
 /* Returns the buffer to which the caller must write one event for `queue`, or NULL after an error.

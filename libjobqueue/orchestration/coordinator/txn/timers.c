@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable timers, which make the coordinator (../round.h) run for a queue at a given time, for
- * example when a schedule is due.
+ * Durable timers, which request a "round" for a queue at a given time, for example when a schedule
+ * is due. A round is one iteration of the coordinator, the code that applies limits, schedules and
+ * flows (../round.h). Workers do not read the timers, but only the queue's wake_at_ms, which is
+ * kept no later than the earliest of them. It is 0 if no round is needed.
  *
  * A timer is a key in the queue's ordered key-value map. The key consists of the due time, the
  * module that owns the timer, and a subject such as the schedule's name, so the earliest timers
@@ -25,7 +27,7 @@ static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
 
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
 {
-    enum { VALUE_MAX = 256 }; /* the seal, and the extension of a later version */
+    enum { VALUE_MAX = 256 }; /* the seal, and fields that a later version may add */
     unsigned char record[JOBQ_KV_MAX_KEY + VALUE_MAX];
     jobq__decoder in = jobq__decoder_of(stored.key);
 
@@ -33,9 +35,12 @@ bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
     timer_out->at_ms = jobq__decode_int_in(&in, 1, JOBQ__RECORD_NUMBER_MAX);
     timer_out->owner = (jobq__owner)jobq__decode_byte(&in);
     timer_out->subject = jobq__decode_rest(&in);
-    if (!jobq__owner_is_known(timer_out->owner) || stored.key.n > JOBQ_KV_MAX_KEY ||
+    if (!jobq__owner_can_have_timers(timer_out->owner) || stored.key.n > JOBQ_KV_MAX_KEY ||
         stored.value.n < JOBQ__SEAL_SIZE || stored.value.n > VALUE_MAX)
         return false;
+
+    /* The key followed by the value is an ordinary sealed record. Opening it verifies the checksum,
+     * and must yield exactly the key. */
     memcpy(record, stored.key.p, stored.key.n);
     memcpy(record + stored.key.n, stored.value.p, stored.value.n);
     return jobq__record_open(jobq__slice(record, stored.key.n + stored.value.n)).n == stored.key.n;
@@ -50,7 +55,9 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
 void jobq__timer_set(jobq__txn *txn, jobq__timer timer)
 {
     const jobq_slice key = timer_key(txn, timer);
-    const jobq_slice record = jobq__txn_sealed(txn); /* the encoder still has the key */
+    /* timer_key has left the key in the transaction's buffer, so this is the key followed by its
+     * seal. Only the seal is stored as the value. */
+    const jobq_slice record = jobq__txn_sealed(txn);
 
     if (!txn->error)
         jobq__txn_put(txn, key, jobq__slice((const char *)record.p + key.n, record.n - key.n));
@@ -69,7 +76,8 @@ jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Returns the time at which a round must take the timer. */
+/* Returns when the timer is due. An unreadable one is due now, so that the round reports it and
+ * moves it out of the way. */
 static int64_t due_at(const jobq__txn *txn, jobq_kv stored)
 {
     jobq__timer timer;
@@ -86,7 +94,7 @@ size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range)
     return count;
 }
 
-void jobq__timers_wake_at(jobq__txn *txn, const jobq_kv_range *range, size_t taken)
+void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t taken)
 {
     if (taken < range->count)
         txn->wake_at_ms = due_at(txn, range->items[taken]);

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Timers, which make the coordinator run for a queue at a given time. A timer is a key that sorts
- * by its due time. It fires once, in the first round of the coordinator at or after that time. Its
- * owner must tolerate a timer that has become obsolete.
+ * Durable timers for the coordinator, the code that applies a queue's limits, schedules and flows
+ * in iterations called "rounds" (../round.h).
  *
- * Timers may be changed only by a transaction that has the queue's claim.
+ * A timer is a key that sorts by its due time. It fires once, in the first round at or after that
+ * time. The module that owns it must tolerate a timer that has become obsolete. Timers may be
+ * changed only by a transaction that has the queue's lock (its "claim", see txn.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TIMERS_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TIMERS_H
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* The module that a timer or a journal message is meant for. It is a message's first byte. */
+/* The module that handles a timer, or a message in the queue's event log. It is stored as the first
+ * byte of a message. */
 typedef enum {
     JOBQ__OWNER_LIMITS = 'l',
     JOBQ__OWNER_SCHEDULES = 's',
@@ -21,7 +23,7 @@ typedef enum {
     JOBQ__OWNER_SIGNALS = 'g'
 } jobq__owner;
 
-static inline bool jobq__owner_is_known(jobq__owner owner)
+static inline bool jobq__owner_can_have_timers(jobq__owner owner)
 {
     return owner == JOBQ__OWNER_LIMITS || owner == JOBQ__OWNER_SCHEDULES ||
            owner == JOBQ__OWNER_FLOWS;
@@ -44,8 +46,9 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms);
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit);
 /* Returns how many timers at the start of that range are due or unreadable. */
 size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range);
-/* Resets the wake-up time for a round that deletes the first `taken` timers of that range. */
-void jobq__timers_wake_at(jobq__txn *txn, const jobq_kv_range *range, size_t taken);
+/* For a round that deletes the first `taken` timers of that range: replaces the time of the next
+ * round by that of the earliest remaining timer. */
+void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t taken);
 /* Returns false if the timer is unreadable. *timer_out is set in any case. */
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out);
 

@@ -9,6 +9,9 @@
  *
  * Isolation comes from the queue's "claim", a lock with a random token and an expiry time. A commit
  * fails if another process has taken the claim since.
+ *
+ * A slice with a NULL pointer is "absent", and stands for a key that does not exist. The first
+ * error is kept in txn->error, and later reads and the commit then do nothing.
  */
 #include "orchestration/coordinator/txn/txn.h"
 
@@ -22,7 +25,7 @@
 
 enum {
     BUCKET_COUNT = 1024,
-    READ_BYTES = 4 << 20,  /* per range, and for the journal */
+    READ_BYTES = 4 << 20,  /* per range of keys, and for the queue's event log */
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
 };
 
@@ -30,10 +33,12 @@ enum {
  * because busy workers could otherwise keep it among themselves. */
 enum { RUN_CLAIM_MS = 1000, RUN_WAIT_MS = 100, RUN_TIMEOUT_MS = 10000, RUN_MAX_PAUSE_MS = 16 };
 
+/* A cached key. It is in a hash table, and may be in the lists of keys to read and to write. */
 typedef struct jobq__txn_item {
     struct jobq__txn_item *next_in_bucket, *next_unread, *next_changed;
     jobq_kv kv;
-    bool is_known, is_changed; /* is_known: the value was read or written */
+    bool is_known;   /* kv.value is valid, because it was read or written */
+    bool is_changed; /* the commit must write it */
 } item;
 
 void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue)
@@ -174,7 +179,7 @@ static size_t bucket_of(jobq_slice key)
 }
 
 /* Finds the key in the cache, or adds it as unread. Returns NULL after an error. */
-static item *cache_item(jobq__txn *txn, jobq_slice key)
+static item *find_or_add_item(jobq__txn *txn, jobq_slice key)
 {
     item **bucket, *found;
 
@@ -198,7 +203,7 @@ static item *cache_item(jobq__txn *txn, jobq_slice key)
 
 void jobq__txn_prefetch(jobq__txn *txn, jobq_slice key)
 {
-    cache_item(txn, key);
+    find_or_add_item(txn, key);
 }
 
 void jobq__txn_prefetch_range(jobq__txn *txn, jobq_kv_range *range)
@@ -209,7 +214,8 @@ void jobq__txn_prefetch_range(jobq__txn *txn, jobq_kv_range *range)
         txn->unread_ranges[txn->unread_range_count++] = range;
 }
 
-/* A key that was written before it was read no longer has to be read. */
+/* Counts the keys that the next read must fetch. That excludes a prefetched key which has been
+ * written since. */
 static size_t count_unread(const jobq__txn *txn)
 {
     size_t count = 0;
@@ -219,7 +225,8 @@ static size_t count_unread(const jobq__txn *txn)
     return count;
 }
 
-static void store_read_results(jobq__txn *txn, const jobq_kv_read *read)
+/* read->keys is in the order of the list txn->unread, from which execute_read has built it. */
+static void cache_read_results(jobq__txn *txn, const jobq_kv_read *read)
 {
     const jobq_kv *next = read->keys;
 
@@ -258,7 +265,7 @@ static int execute_read(jobq__txn *txn, jobq_kv_read *read)
         read->ranges[i] = *txn->unread_ranges[i];
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, read));
     if (!txn->error && !read->busy)
-        store_read_results(txn, read);
+        cache_read_results(txn, read);
     return txn->error;
 }
 
@@ -289,7 +296,7 @@ bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page)
 
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
 {
-    const item *found = cache_item(txn, key);
+    const item *found = find_or_add_item(txn, key);
 
     if (!found || (!found->is_known && jobq__txn_fetch(txn) < 0))
         return jobq__slice(NULL, 0);
@@ -340,7 +347,8 @@ static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
     jobq__error_restore(&cause);
 }
 
-/* Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST if the claim was busy or lost. */
+/* Takes the claim, calls `change` and commits. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST
+ * for any conflict with another process, after which the caller should try again. */
 static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void *),
                     void *user_data)
 {
@@ -353,18 +361,21 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
     change(txn, user_data);
 
-    /* An idle worker sleeps until the time that it knows, unless the queue needs a round now. That
-     * round tells it the new time. */
+    /* wake_at_ms is when workers must next process the queue's timers. An idle worker may not
+     * notice that it has changed to another future time. Setting it to now wakes a worker, which
+     * then computes the real time from the timers. */
     if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
         txn->wake_at_ms = txn->now_ms;
     if (txn->error)
         release_claim(txn, &read);
-    rc = jobq__txn_commit(txn);
-    if (rc == JOBQ_EBUSY && txn->commit.no_wait) {
+    rc = jobq__txn_commit(txn);                    /* only returns txn->error if that is set */
+    if (rc == JOBQ_EBUSY && txn->commit.no_wait) { /* a row is locked */
         jobq__error_clear();
         rc = JOBQ_COMMIT_CLAIM_LOST;
     }
 
+    /* The claim is still ours if the store has rejected the commit because the queue is full, or
+     * because the `expected` key (a compare-and-set condition) was locked or has changed. */
     if (txn->commit.result == JOBQ_EFULL ||
         (rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p))
         release_claim(txn, &read);
@@ -412,7 +423,7 @@ static bool is_same_value(jobq_slice a, jobq_slice b)
 
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
 {
-    item *found = cache_item(txn, key);
+    item *found = find_or_add_item(txn, key);
 
     if (!found)
         return;
@@ -430,9 +441,11 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
     txn->bytes += value.n;
 }
 
+/* An "extension" holds the fields that a later version of the library has added to a record. This
+ * copies it from the old value to the new one, so that an older process does not drop them. */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record)
 {
-    const item *found = cache_item(txn, key);
+    const item *found = find_or_add_item(txn, key);
     const jobq_slice extension =
         found && found->is_known ? jobq__record_extension(found->kv.value) : jobq__slice(NULL, 0);
 
@@ -495,6 +508,8 @@ void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
         jobq__txn_append(txn, messages[i]);
 }
 
+/* The thresholds are fractions of the limits, because callers check only between pieces of work,
+ * each of which may add many changes. */
 bool jobq__txn_has_room(const jobq__txn *txn)
 {
     return txn->commit.write_count < JOBQ_KV_MAX_KEYS / 4 &&

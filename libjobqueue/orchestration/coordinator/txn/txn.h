@@ -11,13 +11,17 @@
  * The first error is kept in `error`. Later calls do nothing, reads find nothing, and the commit
  * returns that error, so callers need not check each step. Slices that a transaction returns stay
  * valid until it is freed.
+ *
+ * The main user is the coordinator, which processes a queue's timers and its journal (event log) in
+ * iterations called "rounds". A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
 #include "driver/codec.h"
 
-/* The first byte of every key. Each kind belongs to one module. */
+/* The first byte of every key. Each kind belongs to the module that is named beside or above it.
+ * "The index" is the map of an internal queue, which holds store-wide data (index.h). */
 typedef enum {
     JOBQ__KEY_COPY = '!',             /* api/admin/copy.c; only in the index; the lowest kind */
     JOBQ__KEY_TIMER = 't',            /* txn/timers.c */
@@ -61,7 +65,7 @@ typedef struct {
     int64_t last_read_ms;      /* and at the latest read */
     /* Set when the claim is taken, and stored by the commit: */
     uint8_t flags;      /* JOBQ_QUEUE_* */
-    int64_t wake_at_ms; /* 0 = never */
+    int64_t wake_at_ms; /* when the next round is due; 0 = never */
     /* The commit so far. Callers may set `must_fit`, `no_wait` and `expected`, and read it. */
     jobq_kv_commit commit;
     jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
@@ -81,7 +85,8 @@ void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
 void jobq__txn_free(jobq__txn *txn);
 /* Records `rc` as the transaction's error if it is the first negative code. */
 void jobq__txn_fail(jobq__txn *txn, int rc);
-/* Fails a round because it cannot decode a timer or message. The round sets that input aside. */
+/* Fails a round because it cannot decode a timer or message. The round then stores that input for a
+ * later retry (aside.h). */
 void jobq__txn_fail_input(jobq__txn *txn);
 /* Forgets the error, the changes and the cached keys. The claim and all slices stay valid. */
 void jobq__txn_rollback(jobq__txn *txn);
@@ -121,7 +126,7 @@ bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page);
 /* Returns the key's value, including this transaction's changes, or an absent slice. Calls
  * jobq__txn_fetch if the key has not been read yet. */
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
-/* Reads any number of ranges of waiting jobs (see jobq_peek). */
+/* Reads waiting jobs into each of the ranges, without reserving them (see jobq_peek). */
 void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies);
 
 /* Takes the claim, and reads what was prefetched. The caller sets claim_ms, `force` and the journal
@@ -139,12 +144,15 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
 /* These functions borrow their slices until the commit, so pass slices that the transaction owns or
  * that outlive it. */
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
-/* Puts a changed record, and keeps the extension (driver/codec.h) of the one that was read. */
+/* Like jobq__txn_put for a value from jobq__txn_sealed, but keeps any fields that a later version
+ * of the library has added to the value that was read (driver/codec.h). */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
 void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
+/* Changes where a job waits for its limits, or makes a ready job wait again. */
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move);
+/* Makes jobs ready that were waiting for their limits. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
 /* Adds the writes, pushes and messages of `other`, which must outlive the commit. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);
