@@ -3,7 +3,8 @@
  * Advances flows (chains, batches and graphs of jobs) when their jobs, the "members", end.
  *
  * A flow's state and counters are one record, its "summary", which is stored in its "home" queue
- * (format.h). Each round of the coordinator (coordinator/round.h) calls jobq__flows_run, which:
+ * (format.h). Workers do a queue's background work in "rounds", each of which is one transaction
+ * (coordinator/round.h). A round calls jobq__flows_run, which:
  *
  * 1. turns the entries of the queue's journal (its event log) into events, such as "member 3 is
  *    done" or "cancel the flow";
@@ -12,7 +13,9 @@
  * 4. derives each flow's state from its counters, and pushes the callbacks of finished flows;
  * 5. stores the summaries, and cancels the jobs of stopped flows (cancel_members.c).
  *
- * A flow has a "parent" if a job has started the members as its child jobs (parent.h).
+ * A flow is "stopped" if it was cancelled, or abandoned by its producer. It has a "parent" if a job
+ * has started the members as its child jobs (parent.h). A parent that no longer waits "withdraws"
+ * the flow, which cancels it; a retried parent "reopens" it.
  */
 #include "orchestration/flows/advance.h"
 
@@ -25,13 +28,14 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* The most that one round takes from the journal. */
 enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
 
 typedef struct pending_event {
     struct pending_event *next;
     jobq__flow_event event;
-    jobq__loaded_flow
-        *flow; /* NULL unless this queue is the flow's home and must apply the event */
+    /* NULL unless this queue is the flow's home and must apply the event. */
+    jobq__loaded_flow *flow;
 } pending_event;
 
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
@@ -39,7 +43,7 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     size_t events = 0, bytes = 0;
 
     for (size_t i = 0; i < count; i++) {
-        /* An entry with an id is one job's event, or a deferred push or signal. */
+        /* An entry about a single job counts once. A message can contain many events. */
         events += entries[i].event || entries[i].id.p ? 1 : jobq__message_event_count(&entries[i]);
         bytes += entries[i].header.n + entries[i].data.n;
         *is_full_out |= events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES;
@@ -64,13 +68,15 @@ static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
     return jobq__member_result_key(txn, event->flow, event->key, event->index);
 }
 
-/* The first members of a batch appear in listings, so their results are stored even if they are
- * null. The stored form also has the job's name and run time. */
+/* Whether the member is among the first of its batch, which appear in listings. Their results are
+ * stored even if they are null, because the stored form also has the job's name and run time. */
 static bool is_listed(int64_t index)
 {
     return index < JOBQ_FLOW_LISTED_MEMBERS;
 }
 
+/* Counts a member as done, stores its result, and adds a task to start the members that waited for
+ * it. Nothing waits for the members of a batch, or for those that were added to a running flow. */
 static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
@@ -82,7 +88,7 @@ static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow
         jobq__member_result_put(txn, result_key(txn, event),
                                 jobq__slice_text(JOBQ__RESULT_UNKNOWN));
     } else if (flow->summary.parent.p) {
-        const jobq_slice result = jobq__child_result_limit(txn, &flow->summary, event->data);
+        const jobq_slice result = jobq__child_result_reserve(txn, &flow->summary, event->data);
 
         jobq__member_result_put(txn, result_key(txn, event), result);
     } else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data)) {
@@ -95,8 +101,9 @@ static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow
                    (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
 }
 
-/* The dependents of a failed member need no change. They keep waiting for it, so a retry of the
- * member resumes the flow. */
+/* Counts a dead or deleted member as failed, and triggers the `catch` callback. The member's
+ * dependents need no change. They keep waiting for it, so a retry of the member resumes the
+ * flow. */
 static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
@@ -108,7 +115,7 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     if (jobq__flow_is_stopped(&flow->summary))
         return;
     if (!flow->summary.has_failure)
-        flow->summary.failure = jobq__failure_read(updater->txn, event);
+        flow->summary.failure = jobq__failure_capture(updater->txn, event);
     flow->summary.has_failure = true;
     jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_CATCH);
     if (flow->summary.cancels_on_failure)
@@ -116,11 +123,13 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
 }
 
 /* Reverses fail_member for a dead member that was retried. */
-static void retry_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
-                         const jobq__flow_event *event)
+static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                                  const jobq__flow_event *event)
 {
     flow->summary.failed--;
-    if (flow->summary.is_reported) /* the parent may be about to reopen the flow */
+    /* A retried child job may run only if its parent wants it, so a timer checks that. A parent
+     * that already has the outcomes gets time to reopen the flow first. */
+    if (flow->summary.is_reported)
         jobq__parent_watch_after(updater->txn, flow->id, JOBQ__MIN_WATCH_MS);
     else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
         jobq__parent_watch_after(updater->txn, flow->id, 0);
@@ -147,13 +156,14 @@ static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
                              jobq__slice_text(JOBQ__RESULT_OF_ERASED));
 }
 
-/* Keeps a count of the flow's dead jobs, and a key for each. The key's value is not empty if the
- * job also counts as cancelled. */
+/* Keeps the summary's counts of dead and cancelled jobs, and a key for each dead job. The key's
+ * value is not empty if the job was counted as cancelled, so that this count can be reversed
+ * too. */
 static void track_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_DEAD) {
-        const bool is_cancelled =
-            event->count == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
+        const int64_t reason = event->count;
+        const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
 
         flow->summary.dead++;
         flow->summary.cancelled += is_cancelled;
@@ -166,7 +176,7 @@ static void track_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__
         flow->summary.dead--;
         if (jobq__txn_get(txn, key).n > 0)
             flow->summary.cancelled--;
-        else if (flow->summary.retrying > 0)
+        else if (flow->summary.retrying > 0) /* a reopened flow awaits this many retries */
             flow->summary.retrying--;
         jobq__txn_delete(txn, key);
     }
@@ -177,10 +187,12 @@ static void apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow
 {
     track_dead_job(updater->txn, flow, event);
     if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
+        /* A dead callback may be retried, so it stays open until it is done or deleted. */
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
     } else if (is_erasure(updater->txn, event)) {
         flow->summary.skipped++;
+        /* Erasing data must not run callbacks, even if it finishes the flow. */
         flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;
@@ -191,14 +203,15 @@ static void apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow
     } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {
         fail_member(updater, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
-        retry_member(updater, flow, event);
+        revert_member_failure(updater, flow, event);
     }
 }
 
 /* ---- events of clients ----------------------------------------------------------------------- */
 
-/* A producer stores a large flow in several chunks. The last one "seals" the flow, which can finish
- * only after that. If the chunks stop coming, the flow is abandoned. */
+/* Counts the members that the producer has just stored. It stores a large flow in several chunks.
+ * The last one "seals" the flow, which can finish only after that. The first one sets a timer that
+ * abandons the flow if the chunks stop coming. */
 static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
@@ -206,8 +219,8 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     const int64_t now_ms = updater->txn->now_ms;
     jobq_slice queues = event->data, queue;
 
-    summary->created = event->index;
-    summary->started += event->count;
+    summary->created = event->index;  /* the number of members so far */
+    summary->started += event->count; /* how many this chunk has enqueued */
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
         jobq__flow_note_queue(updater->txn, summary, queue);
@@ -230,7 +243,8 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     char id[JOBQ__MEMBER_ID_SIZE];
     jobq_push push;
 
-    /* The flow can have finished only if the sender had lost its lease. */
+    /* A running member normally keeps its flow from finishing. If the flow has finished, that
+     * member had lost its lease, and its job is ignored. */
     jobq__decode_push(&in, &push);
     if (in.failed || summary->finished_at_ms > 0)
         return;
@@ -248,10 +262,12 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                                   .data = jobq__txn_encoded(updater->txn)});
 }
 
+/* Applies an event in the flow's home queue. In CANCEL and WITHDRAW, `count` is 1 for a "hard"
+ * cancellation, which also interrupts running jobs. */
 static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
-    if (flow->summary.is_discarded)
+    if (flow->summary.is_discarded) /* it only waits to be deleted */
         return;
     switch (event->type) {
     case JOBQ__FLOW_EVENT_CHUNK:
@@ -267,7 +283,7 @@ static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
             jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
         break;
     case JOBQ__FLOW_EVENT_WITHDRAW:
-        if (event->index < flow->summary.generation)
+        if (event->index < flow->summary.generation) /* sent before the flow was reopened */
             break;
         flow->summary.cancels_hard |= event->count;
         jobq__flow_withdraw(updater, flow);
@@ -280,13 +296,14 @@ static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     }
 }
 
-/* Derives the state from the counters, once all events of the round have been applied. */
+/* Derives the state from the counters, once all events of the round have been applied. If the flow
+ * has finished, this also triggers its callbacks and the report to its parent. */
 static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->retrying <= 0;
-    /* Unless the flow is stopped, its skipped members were erased, and it does without them. */
+    /* A flow that is not stopped skips only erased members, and those do not make it fail. */
     const bool is_complete = summary->done + summary->skipped >= summary->created + summary->added;
 
     if (!jobq__flow_is_stopped(summary)) {
@@ -345,6 +362,7 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     const bool is_unfinished =
         flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
 
+    /* The key's existence marks the flow as unfinished. NULL deletes it. */
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, flow->id),
                   jobq__slice_text(is_unfinished ? "" : NULL));
     if (!flow->exists)
@@ -354,34 +372,40 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     jobq__flow_summary_put(txn, &flow->summary);
 }
 
+/* Applies or forwards an event. The event of an unreadable flow is dropped and reported, because
+ * keeping its journal entry for later would hold up limits and other flows. */
 static void dispatch_event(jobq__flow_updater *updater, const pending_event *pending)
 {
     jobq__loaded_flow *flow = pending->flow;
 
     if (!flow)
         jobq__updater_route_event(updater, &pending->event);
-    else if (flow->is_unreadable) /* setting the input aside would hold up limits and other flows */
+    else if (flow->is_unreadable)
         jobq__flow_report_damage(updater, flow, "its count of members");
     else if (flow->exists)
         apply_event(updater, flow, &pending->event);
 }
 
-/* Appends the event to the list that ends at `end`, and returns the new end. */
-static pending_event **queue_event(jobq__flow_updater *updater, pending_event **end,
-                                   const jobq__flow_event *event)
+/* Appends the event to the list that ends at `end`, and returns the new end. Also adds its flow to
+ * those that the round loads. */
+static pending_event **append_event(jobq__flow_updater *updater, pending_event **end,
+                                    const jobq__flow_event *event)
 {
     pending_event *pending = jobq__txn_alloc(updater->txn, sizeof(*pending));
     const jobq__loaded_flow *previous_first = updater->flows;
+    const bool is_for_home = event->type < JOBQ__FLOW_EVENT_PUSH; /* format.h lists those first */
+    bool is_first_of_flow;
 
     if (!pending)
         return end;
     pending->event = *event;
-    if (event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, updater->txn->queue))
+    if (is_for_home && jobq__slice_equal(event->to, updater->txn->queue))
         pending->flow = jobq__updater_get_flow(updater, event->flow);
+    is_first_of_flow = updater->flows != previous_first; /* a new flow is prepended */
 
     /* Prefetch what applying the event will read. A done member's dependents are prefetched only
- * for the first event of a flow: that suffices for a chain, and a batch has none. */
-    if (updater->flows != previous_first && event->type == JOBQ_JOB_EVENT_DONE)
+     * for the first event of a flow: that suffices for a chain, and a batch has none. */
+    if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(updater->txn,
                            jobq__member_node_key(updater->txn, event->flow, event->index));
     if (pending->flow &&
@@ -394,7 +418,7 @@ static pending_event **queue_event(jobq__flow_updater *updater, pending_event **
     return &pending->next;
 }
 
-/* Returns false if the entry is not about a member or callback. */
+/* Turns a journal entry into an event. Returns false if it is not about a member or callback. */
 static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
 {
     jobq__header header = {0};
@@ -428,11 +452,11 @@ static pending_event *collect_events(jobq__flow_updater *updater, const jobq__ro
             jobq__decoder_of(jobq__message_receive(updater->txn, &round->entries[i]));
 
         if (read_job_event(updater->txn, &round->entries[i], &event))
-            end = queue_event(updater, end, &event);
+            end = append_event(updater, end, &event);
         while (in.n > 0 && !in.failed) {
             jobq__flow_event_decode(&in, &event);
             if (!in.failed)
-                end = queue_event(updater, end, &event);
+                end = append_event(updater, end, &event);
         }
         if (in.failed)
             jobq__txn_fail_input(updater->txn);
@@ -445,6 +469,7 @@ static bool is_flow_timer(const jobq__timer *timer)
     return timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0;
 }
 
+/* A timer's `subject` is its payload. For flows, it begins with the type of the task. */
 static bool is_cancellation_timer(const jobq__timer *timer)
 {
     return is_flow_timer(timer) && *(const char *)timer->subject.p == JOBQ__TASK_CANCEL_MEMBERS;

@@ -8,7 +8,7 @@
  *
  * 1. jobq__cancel_members_start sends a `cancellation` to each queue that the flow uses.
  * 2. That queue saves it in a timer that is due at once.
- * 3. The coordinator (coordinator/round.h) passes the timer to jobq__cancel_members_continue, which
+ * 3. The worker that handles the timer (advance.c) calls jobq__cancel_members_continue, which
  *    computes one id after another and cancels the job if the queue has it. When its time is up, it
  *    saves its position in a new timer.
  */
@@ -28,9 +28,11 @@ typedef struct {
     jobq_slice parent_queue; /* if the members are child jobs, the queue of their parent */
     int64_t created;         /* how many members the flow was created with */
     int64_t added;           /* how many were added while it ran */
-    int64_t position, end;   /* the members that remain; positions wrap around after the last */
-    int64_t is_hard;         /* as for jobq_queue_cancel */
-    int64_t keep_dead_ms;    /* how long a cancelled job is retained */
+    /* The range that remains. It starts in the middle of the flow and wraps around: with 10 members
+     * of which 4 have ended, positions 4 to 13 stand for members 4 to 9 and 0 to 3. */
+    int64_t position, end;
+    int64_t is_hard;      /* 1 = also interrupt running jobs */
+    int64_t keep_dead_ms; /* how long a cancelled job is retained */
 } cancellation;
 
 static jobq_slice encode_cancellation(jobq__txn *txn, const cancellation *progress)
@@ -47,6 +49,7 @@ static jobq_slice encode_cancellation(jobq__txn *txn, const cancellation *progre
     return jobq__txn_encoded(txn);
 }
 
+/* Decodes a timer's payload (`subject`). Returns false if it is invalid. */
 static bool decode_cancellation(jobq_slice subject, cancellation *progress)
 {
     int64_t *const numbers[] = {&progress->created, &progress->added,   &progress->position,
@@ -90,9 +93,12 @@ static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, encode_cancellation(txn, progress)});
 }
 
+/* Cancels the member at progress->position, if this queue has it. Child jobs are kept as dead jobs
+ * instead of being deleted, because a retried parent runs them again. */
 static void cancel_member(jobq__txn *txn, const cancellation *progress)
 {
     const int64_t position = progress->position % (progress->created + progress->added);
+    /* Added members have their own range of indexes. */
     const int64_t index = position < progress->created
                               ? position
                               : JOBQ__FIRST_ADDED_INDEX + position - progress->created;
@@ -105,7 +111,7 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), progress->is_hard,
                              /* may_delete */ !progress->parent_queue.p, progress->keep_dead_ms,
                              &job);
-    if (rc >= 0) /* the member may have child jobs of its own */
+    if (rc >= 0) /* also cancel the member's own child jobs */
         jobq__calls_withdraw(txn->store, &job, jobq__slice_text(id), progress->is_hard);
 
     /* An application's transaction may lock the job for long, so it gets a timer of its own. */
@@ -121,9 +127,11 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
         jobq__txn_fail(txn, rc);
 }
 
-/* Whether the flow is running again, or has no members left to cancel. Only one queue stores the
- * flow's state, and the others usually just continue. For child jobs, they read it from the
- * parent's queue, because a retried parent can resume the flow. */
+/* Whether the cancellation can end, because the flow is running again or has no members left.
+ *
+ * Only one queue stores the flow's state. Any other queue finds none, and gets false. For child
+ * jobs that would be wrong, because a retried parent can resume the flow, so their state is always
+ * read from the parent's queue. */
 static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
 {
     jobq__flow_summary summary;
@@ -151,5 +159,5 @@ void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice subje
     if (progress.position < progress.end)
         continue_at(txn, &progress, txn->now_ms);
     else
-        jobq__txn_wake_by(txn, txn->now_ms); /* the flow must count the cancelled members */
+        jobq__txn_wake_by(txn, txn->now_ms); /* run again, to count the cancelled members */
 }

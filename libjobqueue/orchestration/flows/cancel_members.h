@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels the jobs ("members") of a chain, batch or graph that has been stopped. A flow can be
- * large, so the work is spread over several rounds of the coordinator (coordinator/round.h), and
- * its progress is saved in a timer.
+ * Cancels the jobs ("members") of a flow (a chain, batch or graph) that was cancelled or abandoned.
+ * A flow can be large, so the work is spread over several transactions. In between, its progress is
+ * saved in the payload (`subject`) of a stored timer.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H
 #define JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H
@@ -11,7 +11,8 @@
 
 /* Makes each queue of a stopped flow cancel the members that it has. */
 void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary);
-/* Continues from the progress in a due timer's subject. Call it after the flows were stored. */
+/* Cancels more members, from the progress in a due timer. It reads the flow's state from the
+ * transaction, so the caller must have written its changes to that state first. */
 void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice subject);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records why a flow (a chain, batch or graph) has failed. When its first job dies, advance.c has
+ * Records why a flow (a chain, batch or graph) has failed. At the first failure, advance.c has
  * the job's id, name and error copied into the flow, because the dead job may be deleted. tasks.c
  * later adds them to the context of the `catch` callback, as failed_job_id, failed_error and so on.
  */
@@ -38,8 +38,8 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
 
 /* Stores the failed job's name, tags and arguments. The copied error outlasts the job, and a
  * request to erase data (api/admin/erase.c) needs them to find it. */
-static void describe_failure(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
-                             jobq_slice error)
+static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
+                                  jobq_slice error)
 {
     const jobq_slice key = jobq__flow_failure_key(txn, flow);
 
@@ -47,23 +47,24 @@ static void describe_failure(jobq__txn *txn, jobq_slice flow, const jobq_record 
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *event)
+jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
     jobq__flow_failure failure = {.job_id = event->job_id,
                                   .key = event->key.p ? event->key
                                                       : jobq__member_default_key(txn, event->index),
                                   .error = jobq__slice_text("the job was deleted")};
+    const jobq_slice job_queue = event->data;
     jobq_batch found = {0};
     int rc;
 
     if (event->type != JOBQ_JOB_EVENT_DEAD || txn->error)
         return failure;
-    rc = jobq__store_find(txn->store, event->data, event->job_id, &found);
+    rc = jobq__store_find(txn->store, job_queue, event->job_id, &found);
     if (rc >= 0 && found.first) {
         failure.name = jobq__txn_copy(txn, found.first->name);
         failure.error = jobq__failure_text(txn, found.first);
-        describe_failure(txn, event->flow, found.first, failure.error);
-    } else if (rc < 0 && rc != JOBQ_ENOTFOUND) { /* one bad row must not fail every round */
+        store_job_description(txn, event->flow, found.first, failure.error);
+    } else if (rc < 0 && rc != JOBQ_ENOTFOUND) { /* one bad row must not block all flows */
         failure.error = jobq__slice_text("the dead job could not be read");
     }
 
@@ -73,7 +74,8 @@ jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *ev
     return failure;
 }
 
-/* `pairs` is the header's context, and has room for another pair. */
+/* Adds a pair to the header's context, unless the key exists or the value is absent. `pairs` is a
+ * writable pointer to that context, and has room for another pair. */
 static void add_context(jobq__header *header, jobq__pair *pairs, const char *key, jobq_slice value)
 {
     for (size_t i = 0; i < header->context_count; i++)

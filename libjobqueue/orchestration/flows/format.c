@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes what is stored about flows (chains, batches and graphs): their ids, their
- * summaries (state and counters), the nodes and results of their jobs ("members"), and the events
- * that change them. format.h documents each record.
+ * Encodes and decodes what is stored about flows (chains, batches and graphs of jobs, their
+ * "members"). The records are in the key-value map of one queue, the flow's "home":
+ *
+ * - the summary, with the flow's state and counters;
+ * - a node for each member of a chain or graph, with its job and the members that wait for it;
+ * - each member's result, and its number of "unmet" (unfinished) dependencies;
+ * - the outline, which lists the members for display;
+ * - an alias, which maps an id that the application has chosen to the generated one.
+ *
+ * This file also encodes ids, and the events that change a flow. format.h documents the functions.
  *
  * Values are "sealed": they end with a format version and checksum, which jobq__record_open
  * verifies.
@@ -22,8 +29,10 @@
 
 /* ---- ids ------------------------------------------------------------------------------------- */
 
-/* A flow id contains a generated job id with the tag (a hash) of the home queue. A member's id is
- * that job id with the tag of its own queue, and with its index added to the last 32 bits. */
+/* A flow id is a prefix and a UUID. That UUID begins with its creation time, and ends with a "tag"
+ * (a hash of the home queue's name) and a 32-bit number. A member's job id is the same UUID, but
+ * with the tag of the member's queue, and with 1 + the member's index added to the number. The 1
+ * keeps the first member's id from ending like that of the flow. */
 enum {
     PREFIX_LENGTH = sizeof(JOBQ__FLOW_ID_PREFIX) - 1,
     NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH
@@ -54,6 +63,7 @@ int64_t jobq__flow_id_time_ms(jobq_slice flow)
 {
     int64_t ms = 0;
 
+    /* The first 12 hexadecimal digits of the UUID are the Unix time in milliseconds. */
     for (size_t i = 0; i < sizeof("00000000-0000") - 1; i++)
         if (uuid_of(flow)[i] != '-')
             ms = ms << 4 | ((uint32_t)jobq__hex_digit(uuid_of(flow)[i]) & 15);
@@ -65,7 +75,6 @@ bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
     return jobq__id_has_queue_tag(jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH), queue);
 }
 
-/* The numbers begin after that of the flow, so that the ends of their ids tell them apart. */
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
                      char out[JOBQ__MEMBER_ID_SIZE])
 {
@@ -98,7 +107,7 @@ jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
 {
     unsigned char inverted[JOBQ__TAGGED_ID_LENGTH];
 
-    /* Ranges are read in ascending order, and a UUID begins with its creation time. */
+    /* Keys can only be listed in ascending order. Inverting the UUID puts the newest flow first. */
     for (size_t i = 0; i < sizeof(inverted); i++)
         inverted[i] = (unsigned char)~uuid_of(flow)[i];
     return jobq__txn_key(txn, JOBQ__KEY_FLOW, jobq__slice(inverted, sizeof(inverted)));
@@ -131,7 +140,8 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
                          jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH));
 }
 
-/* A data key is JOBQ__KEY_FLOW_DATA, the flow's UUID, one of these, and often a member. */
+/* A data key consists of JOBQ__KEY_FLOW_DATA, the flow's UUID and one of these bytes. If the record
+ * is about one member, that member's index, id or label follows. */
 enum {
     DATA_NODE = 'n',
     DATA_UNMET_DEPENDENCIES = 'u',
@@ -218,6 +228,8 @@ void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result)
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
+/* Most members have one dependency, so a missing record stands for 1. Returns 0, which is never
+ * stored, if the record is unreadable. */
 int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -243,7 +255,8 @@ void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int6
 /* The fields from `kind` to the end are all of type int64_t, and are stored in that order. */
 enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
 
-/* No sum of a few such numbers overflows. A counter can be negative after the store lost writes. */
+/* The bound on decoded numbers, which keeps their sums from overflowing. Negative numbers are
+ * accepted, because a counter can drop below 0 after the store has lost writes. */
 #define MAX_NUMBER (INT64_C(1) << 53)
 enum { MAX_QUEUE_BYTES = sizeof(((jobq_flow_status *)NULL)->queue) - 1 };
 
@@ -428,6 +441,8 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     return dependent;
 }
 
+/* Extracts the job from a node, or the job's name, tags and arguments (its "description") from a
+ * result. Returns 1, 0 if the record has neither, or JOBQ_ENOMEM. */
 int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 {
     enum { KIND_OFFSET = 1 + JOBQ__TAGGED_ID_LENGTH };
@@ -476,6 +491,7 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
     jobq__outline_entry entry = {0};
 
+    /* Entries vary in length, so the page is decoded up to the wanted one. */
     for (int64_t i = 0; i <= index % JOBQ__OUTLINE_PAGE; i++) {
         entry.key = jobq__decode_bytes(&in);
         entry.name = jobq__decode_bytes(&in);
@@ -521,7 +537,8 @@ int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
     int rc;
 
     jobq__txn_init(&txn, store, event->to);
-    txn.commit.helps_to_drain = true; /* a flow may be abandoned because the store is full */
+    /* Write even if the store is full, since that may be why the flow is being abandoned. */
+    txn.commit.helps_to_drain = true;
     jobq__flow_event_encode(&list.events, event);
     jobq__event_list_append(&list, &txn);
     rc = jobq__txn_commit(&txn);

@@ -12,6 +12,14 @@
  * - the outline, which lists the members of a chain or graph for display.
  *
  * A flow changes through events, such as "member 3 is done", which advance.c applies.
+ *
+ * Other terms:
+ *
+ * - The "creator" is the process that stores the flow. It stores a large one in several "chunks".
+ * - The "parent", if there is one, is the job that has started the members as its child jobs. It
+ *   "withdraws" (cancels) the flow if it stops waiting, and "reopens" it if it is retried.
+ * - An "erasure" is a request to delete all data that matches a filter, such as one user's.
+ * - A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
@@ -31,25 +39,27 @@
 void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE]);
 /* Returns the time at which the id was generated. */
 int64_t jobq__flow_id_time_ms(jobq_slice flow);
-/* Whether `queue` has the hash that is part of the id. Several queues may have it. */
+/* Whether `queue` may be the flow's home. The id contains only a hash of that queue's name. */
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue);
 enum { JOBQ__MEMBER_ID_SIZE = 37 };
+/* Derives the job id of the member `index`, which runs in `queue`. */
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
                      char out[JOBQ__MEMBER_ID_SIZE]);
 /* The inverse. Returns -1 if either id is malformed. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 
-/* Returns the key of a member that has none of its own, such as "7" or "#0". */
+/* A "member key" is the label by which the application refers to a member. Returns the default: "7"
+ * for the creator's member 7, or "#0" for the first added one. */
 jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
 
-/* ---- keys ------------------------------------------------------------------------------------ */
+/* ---- keys of the key-value map --------------------------------------------------------------- */
 
 /* Summaries sort from the newest flow to the oldest. */
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
 /* The inverse. Returns false if no flow has that key. */
 bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
-/* A key that names a damaged record of the flow, for `doctor`. An absent `flow` gives the common
- * prefix of these keys. */
+/* The key whose value tells `jobqueue doctor` which record of the flow is damaged. An absent `flow`
+ * gives the common prefix of these keys. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
 
 /* An empty key that exists while the flow is unfinished or unreadable, so that `doctor` need not
@@ -67,19 +77,21 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* The key of the outcome of a child job that has failed (parent.h). */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* The keys of the description (core/job/description.h) of the flow's parent, and of its first
- * failed member with that member's error. Both values have the form of a result. */
+/* The keys under which the name, tags and arguments of the parent and of the first failed member
+ * are kept, so that an erasure can find the flow. The values are encoded jobq__stored_result. */
 jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow);
-/* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
- * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED
- * or one of these strings. */
+/* The key of a member's result. `key` is the member key; if that is absent, the default for `index`
+ * is used. The value is an encoded jobq__stored_result, JOBQ__RESULT_OF_SKIPPED or one of the
+ * strings below. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
-#define JOBQ__RESULT_OF_ERASED "erased" /* stored before an erasure deletes the job */
-#define JOBQ__RESULT_UNKNOWN "unknown"  /* the settlement had no stored_result */
-#define JOBQ__MSGPACK_NIL "\xc0"
+#define JOBQ__RESULT_OF_ERASED "erased"      /* stored before an erasure deletes the job */
+#define JOBQ__RESULT_UNKNOWN "unknown"       /* the job is done, but its worker stored no result */
 #define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
+
+#define JOBQ__MSGPACK_NIL "\xc0" /* the body of a null result */
+
 /* `key` is from jobq__member_result_key. The result is absent if there is none. */
 jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key);
 void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result);
@@ -97,33 +109,37 @@ typedef struct {
 
 typedef struct {
     jobq_slice id, name;
-    jobq_slice alias;  /* the option `id`, or absent */
+    jobq_slice alias;  /* the id that the application has chosen, or absent */
     jobq_slice queues; /* the queues of all members, each followed by a newline */
-    jobq_slice parent; /* the job that has called the members (parent.h), or absent */
+    jobq_slice parent; /* the parent's job id (parent.h), or absent */
     jobq__flow_failure failure;
     /* From here on, all fields are int64_t, because format.c stores them as an array. */
-    int64_t kind, state;
-    int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
-    int64_t cancels_on_failure, keep_for_ms;
-    int64_t keep_dead_ms, cancels_hard; /* for cancelling the members */
+    int64_t kind, state; /* jobq_flow_kind, jobq_flow_state */
+    /* Whether the member in `failure` is still failed. Its retry clears only this flag, because the
+     * `catch` callback may still need the details. */
+    int64_t has_failure;
+    int64_t cancels_on_failure;
+    int64_t keep_for_ms;    /* how long the finished flow is retained */
+    int64_t keep_dead_ms;   /* how long cancelled members are retained */
+    int64_t cancels_hard;   /* the cancellation also interrupts running members */
     int64_t is_discarded;   /* it was unreadable or is being erased, and ignores its events */
     int64_t is_sealed;      /* the creator will store no more members */
-    int64_t created, added; /* the members of the creator, and the others */
+    int64_t created, added; /* counts of the creator's members, and of those added later */
     int64_t started, done, failed; /* a member is started when it is enqueued */
     int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
-    int64_t dead;           /* includes callbacks */
+    int64_t dead;           /* the members and callbacks that are dead jobs now */
     int64_t notifying;      /* done members whose dependents have not all been notified */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
-    int64_t triggered;                           /* a bit for each callback */
+    int64_t triggered;                           /* a bit for each callback that was triggered */
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
-    int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
+    int64_t changed_at_ms; /* when advance.c last stored the summary; 0 = never */
     /* Only with a parent: */
     int64_t is_withdrawn; /* the parent no longer waits for the members */
     int64_t is_reported;  /* the parent has been given their outcomes */
     int64_t result_bytes; /* the size of those outcomes so far */
     int64_t generation;   /* how often the parent has reopened the flow */
-    int64_t retrying;     /* dead members whose retry by the parent has not been counted yet */
+    int64_t retrying;     /* dead members whose retry the reopened flow still awaits */
     int64_t cancelled;    /* those of the dead jobs that were cancelled, but not by a withdrawal */
 } jobq__flow_summary;
 
@@ -133,7 +149,7 @@ bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary 
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out);
 /* Whether the flow has a summary, be it readable or not. */
 bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
-/* Sets and returns JOBQ_EPAYLOAD. */
+/* Sets the error for an unreadable summary, and returns JOBQ_EPAYLOAD. */
 int jobq__flow_unreadable(jobq_slice flow);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 
@@ -142,10 +158,11 @@ void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_sli
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
 
-/* A discarded flow keeps its members from starting, so it must outlast the delayed ones. */
+/* How long a summary with `is_discarded` is retained. It keeps the flow's members from starting, so
+ * it must outlast the delayed ones. */
 #define JOBQ__KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
-/* A position counts the creator's members first, and then the added ones. */
+/* Maps a position from 0 to created + added - 1 to an index. The creator's members come first. */
 static inline int64_t jobq__member_index_at(const jobq__flow_summary *summary, int64_t position)
 {
     return position < summary->created ? position
@@ -171,7 +188,7 @@ static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
            (!summary->parent.p || summary->is_reported);
 }
 
-/* Whether the flow is due to be deleted. Only a round of its home queue does that. */
+/* Whether the flow is due to be deleted. It remains stored until tasks.c gets to it. */
 static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int64_t now_ms)
 {
     return jobq__flow_may_expire(summary) && summary->expires_at_ms > 0 &&
@@ -180,7 +197,7 @@ static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int6
 
 /* ---- aliases --------------------------------------------------------------------------------- */
 
-/* An alias is the option `id` of a flow. Its record has the generated id of that flow. */
+/* An alias is an id that the application has chosen for a flow. It maps to the generated id. */
 jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out);
 void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow);
 /* Deletes the flow's alias, unless a later flow has it. */
@@ -195,8 +212,8 @@ typedef struct {
     bool is_damaged;       /* the slices are then empty */
 } jobq__node;
 
-/* A member that depends on the node. `bytes` is the size of that member's node, which lets a round
- * bound the amount of data that it reads. */
+/* A member that depends on the node. `bytes` is the size of that member's node, which lets a
+ * transaction limit the amount of data that it reads. */
 typedef struct {
     int64_t index, bytes;
 } jobq__dependent;
@@ -208,7 +225,8 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
 void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent);
 jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i);
 
-/* What one key of a flow has of a job: a node's whole job, or a description with a result. */
+/* A job as an erasure finds it in a flow's data: either the whole job from a node, or the name,
+ * tags and arguments that are stored with a result. */
 typedef struct {
     jobq_push push;
     jobq_slice stored_result; /* absent for a node */
@@ -239,34 +257,36 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The types below 16 are the jobq_job_event values. Their `data` is the stored_result of a done
- * job, and otherwise the job's queue. */
+/* The types of events. Those below 16 are the jobq_job_event values ("job events"), whose `data` is
+ * the result of a done job, and otherwise the job's queue. The order matters: all types before PUSH
+ * are for the home queue. */
 enum {
     /* For the home queue: */
     JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */
     JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
-    JOBQ__FLOW_EVENT_ABANDON,
-    JOBQ__FLOW_EVENT_CANCEL,   /* `count` is 1 for a hard cancellation */
-    JOBQ__FLOW_EVENT_WITHDRAW, /* like CANCEL, for the parent; `index` is the generation */
-    JOBQ__FLOW_EVENT_ADD,      /* `data` is the encoded job */
+    JOBQ__FLOW_EVENT_ABANDON,    /* the creator has given up before the last chunk */
+    JOBQ__FLOW_EVENT_CANCEL,     /* `count` is 1 if running members must be interrupted */
+    JOBQ__FLOW_EVENT_WITHDRAW,   /* like CANCEL, from the parent; `index` is the generation */
+    JOBQ__FLOW_EVENT_ADD,        /* add the encoded job in `data` as a member */
     /* For the queue of a member: */
-    JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */
-    JOBQ__FLOW_EVENT_POLL, /* does nothing, but its delivery runs the rounds of the queue */
+    JOBQ__FLOW_EVENT_PUSH,          /* enqueue the encoded job in `data` */
+    JOBQ__FLOW_EVENT_POLL,          /* only makes the queue process its pending events */
     JOBQ__FLOW_EVENT_CANCEL_MEMBERS /* cancel_members.c defines `data` */
 };
 
+/* The meaning of `index`, `count` and `data` depends on the type; see above. */
 typedef struct {
     uint8_t type;
     jobq_slice to; /* the queue that must handle the event; other queues forward it */
     jobq_slice flow;
-    int64_t index, count;   /* JOBQ_JOB_EVENT_DEAD: `count` is the reason */
-    jobq_slice job_id, key; /* job events: the job's id, and its key if the header has one */
+    int64_t index, count;   /* job events: the member's index, and the reason if it is dead */
+    jobq_slice job_id, key; /* job events: the job's id, and its member key if it has one */
     jobq_slice data;        /* CHUNK, SEAL: the summary's `queues` */
 } jobq__flow_event;
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
-/* Appends one event to the journal of the queue `event->to`. Returns 0 or an error code. */
+/* Appends one event to the event log of the queue `event->to`. Returns 0 or an error code. */
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
 
 #endif

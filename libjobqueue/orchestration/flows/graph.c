@@ -28,6 +28,7 @@ void jobq__graph_free(jobq__graph *graph)
 
 /* ---- adding ---------------------------------------------------------------------------------- */
 
+/* "#" is reserved for the generated keys of members that are added to a running flow. */
 int jobq__graph_check_key(const char *key)
 {
     if (key && key[0] != '#' && jobq__check_label(key, strlen(key)) == 0)
@@ -39,6 +40,7 @@ int jobq__graph_check_key(const char *key)
         key ? key : "");
 }
 
+/* Returns NULL if out of memory. The spare element avoids an allocation of size 0. */
 static void *allocate_array(jobq__graph *graph, size_t count, size_t size)
 {
     return count >= SIZE_MAX / size ? NULL : jobq__arena_alloc(&graph->arena, (count + 1) * size);
@@ -101,7 +103,9 @@ int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, 
 typedef struct {
     const char *key;
     size_t index;
-    size_t last_user; /* 1 + the index of the last member that depended on this one */
+    /* 1 + the index of the last member that named this key, or 0. It detects a key that is repeated
+     * within one `after` list. */
+    size_t last_dependent;
 } key_entry;
 
 static int compare_entries(const void *a, const void *b)
@@ -109,6 +113,7 @@ static int compare_entries(const void *a, const void *b)
     return strcmp(((const key_entry *)a)->key, ((const key_entry *)b)->key);
 }
 
+/* Turns the `after` keys of member i into indexes. `entries` is sorted by key. */
 static int resolve_member(jobq__graph *graph, size_t i, key_entry *entries)
 {
     jobq__graph_member *member = &graph->members[i];
@@ -122,9 +127,9 @@ static int resolve_member(jobq__graph *graph, size_t i, key_entry *entries)
                                        "member \"%s\" runs after \"%s\", but the flow has no "
                                        "member with that key",
                                        member->key, member->after[k]);
-        if (found->last_user != i + 1)
+        if (found->last_dependent != i + 1)
             member->dependencies[member->dependency_count++] = found->index;
-        found->last_user = i + 1;
+        found->last_dependent = i + 1;
     }
     return 0;
 }
@@ -148,7 +153,9 @@ static int resolve_keys(jobq__graph *graph)
     return rc;
 }
 
-static int find_dependencies(jobq__graph *graph)
+/* Sets each member's `dependencies`. In a graph, all members have keys. In a chain none has, and
+ * each depends on the previous one. */
+static int fill_dependencies(jobq__graph *graph)
 {
     for (size_t i = 0; i < graph->count; i++) {
         jobq__graph_member *member = &graph->members[i];
@@ -162,7 +169,8 @@ static int find_dependencies(jobq__graph *graph)
     return graph->count > 0 && graph->members[0].key ? resolve_keys(graph) : 0;
 }
 
-static int find_dependents(jobq__graph *graph)
+/* Sets each member's `dependents`, the reverse edges: counts them, allocates, and fills them in. */
+static int fill_dependents(jobq__graph *graph)
 {
     jobq__graph_member *members = graph->members;
 
@@ -185,7 +193,8 @@ static int find_dependents(jobq__graph *graph)
     return 0;
 }
 
-/* A member that can never start has a dependency that can never start either. */
+/* Given a member that can never start, returns a dependency that can never start either. `unmet`
+ * has each member's number of dependencies that the topological sort did not reach. */
 static size_t stuck_dependency(const jobq__graph_member *member, const size_t *unmet)
 {
     size_t k = 0;
@@ -195,6 +204,7 @@ static size_t stuck_dependency(const jobq__graph_member *member, const size_t *u
     return member->dependencies[k];
 }
 
+/* Returns an error that spells out a cycle. The member `stuck` is in that cycle or waits for it. */
 static int fail_cycle(jobq__graph *graph, const size_t *unmet, size_t stuck)
 {
     enum { MAX_TEXT = 600 };
@@ -239,7 +249,7 @@ static int replace_tags(jobq__graph *graph, jobq__graph_member *member, jobq_sli
 static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
 {
     char shared[JOBQ__TAG_LIST_SIZE], own[JOBQ__TAG_LIST_SIZE];
-    jobq__inherited_tags from = {.own_kind_wins = true};
+    jobq__inherited_tags from = {.own_kind_wins = true}; /* its own user:1 excludes user:2 */
     jobq_slice tags;
 
     if (member->dependency_count == 0)
@@ -254,8 +264,9 @@ static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
     return tags.n > member->tags.n ? replace_tags(graph, member, tags) : 0;
 }
 
-/* Visits each member after its dependencies. If one is never reached, they have a cycle. */
-static int visit_in_order(jobq__graph *graph)
+/* Visits each member after its dependencies, and passes their tags on. If a member is never
+ * reached, the graph has a cycle. */
+static int inherit_tags_and_reject_cycles(jobq__graph *graph)
 {
     size_t *unmet = allocate_array(graph, graph->count, sizeof(*unmet));
     size_t *startable = allocate_array(graph, graph->count, sizeof(*startable));
@@ -286,11 +297,11 @@ static int visit_in_order(jobq__graph *graph)
 
 int jobq__graph_link(jobq__graph *graph)
 {
-    int rc = find_dependencies(graph);
+    int rc = fill_dependencies(graph);
 
     if (rc >= 0)
-        rc = find_dependents(graph);
-    return rc < 0 ? rc : visit_in_order(graph);
+        rc = fill_dependents(graph);
+    return rc < 0 ? rc : inherit_tags_and_reject_cycles(graph);
 }
 
 /* ---- storing --------------------------------------------------------------------------------- */
@@ -338,11 +349,11 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
     if (graph->scratch.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
     node.dependents = jobq__slice(graph->scratch.p, graph->scratch.n);
-    if (member->dependency_count > 0)
+    if (member->dependency_count > 0) /* otherwise the caller pushes the job at once */
         node.push = member->push;
     if (node.dependents.n + node.push.n > 0)
         jobq__node_put(txn, flow, (int64_t)i, node);
-    if (member->dependency_count > 1)
+    if (member->dependency_count > 1) /* a count that is not stored means 1 */
         jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
     return node.dependents.n + node.push.n;
 }

@@ -2,8 +2,9 @@
  *
  * Connects child jobs with the job that has started them and waits for them, their parent.
  *
- * The children of one call form a batch, which is a kind of flow (format.h). The link is kept in
- * the parent's attachments, the key-value pairs that are stored with a job:
+ * The children that a parent starts together are a "call". They form a batch, which is a kind of
+ * flow (format.h), and its state (the "summary") is stored in the parent's queue (`home`). The link
+ * is kept in the parent's attachments, the key-value pairs that are stored with a job:
  *
  * 1. The parent writes a "marker" for the batch, and is suspended.
  * 2. When all children have ended, jobq__parent_report replaces the marker by the "report", which
@@ -62,10 +63,12 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
 
 /* ---- whether the parent waits ---------------------------------------------------------------- */
 
-/* Returns 1 if the parent has the marker, 0 or an error code. The store can only read all of a
- * job's attachments at once, which may be large. This function therefore asks to delete the key if
- * it does not exist, which changes nothing but tells whether it does. If the parent is locked, it
- * falls back to reading everything. */
+/* Returns 1 if the parent has the marker, 0 if not, or an error code.
+ *
+ * The store can only read all of a job's attachments at once, and they may be large. This function
+ * therefore probes with a conditional write: it deletes the key with `only_new`. If the key exists,
+ * the store refuses with JOBQ_EEXISTS; if not, there is nothing to delete. If the parent's row is
+ * locked, the function falls back to reading everything. */
 static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq__step_key key;
@@ -126,15 +129,17 @@ bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jo
         .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
     bool has_flows = false;
 
+    /* A job that has never run has no children. Errors are ignored, because jobq__parent_watch
+     * withdraws the batches later anyway. */
     if (!job->was_delivered || jobq__store_attachments(store, &all) < 0)
         all.item_count = 0;
     for (size_t i = 0; i < all.item_count; i++) {
         const char *flow;
-        int64_t number;
+        int64_t generation;
 
-        if (jobq__step_key_parse(all.items[i].key, &flow, &number) == JOBQ__KEY_MARKER)
-            has_flows |=
-                jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), number, hard) == 0;
+        if (jobq__step_key_parse(all.items[i].key, &flow, &generation) == JOBQ__KEY_MARKER)
+            has_flows |= jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), generation,
+                                             hard) == 0;
     }
     jobq__batch_free(&out);
     jobq__error_clear();
@@ -149,6 +154,8 @@ void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
                      &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
 }
 
+/* Withdraws the batch if its parent no longer waits, and schedules the next check. Returns false if
+ * the transaction has used up its time, so that the caller must try again. */
 bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__txn *txn = updater->txn;
@@ -166,7 +173,8 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
     jobq__error_clear();
 
-    /* A child may have ended in a queue that has no worker to read its journal. */
+    /* The end of a child goes unnoticed if its queue has no worker. Sending an event to that queue
+     * makes this process handle what has happened there. */
     while (jobq__flow_next_queue(&queues, &poll.to))
         jobq__updater_route_event(updater, &poll);
     /* The interval is the age of the flow, within bounds, so that long waits cost little. */
@@ -177,7 +185,7 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
-/* Counts `n` bytes towards the bound of the report. Returns false if they do not fit. */
+/* Counts `n` bytes towards the size limit of the report. Returns false if they do not fit. */
 static bool reserve_bytes(jobq__flow_summary *summary, size_t n)
 {
     if (summary->result_bytes + (int64_t)n > JOBQ__CALL_MAX_RESULT_BYTES)
@@ -186,7 +194,8 @@ static bool reserve_bytes(jobq__flow_summary *summary, size_t n)
     return true;
 }
 
-/* A lack of memory fails the round. Otherwise the parent would be told that the result is lost. */
+/* Decodes a stored result, and returns whether it could. A lack of memory also fails the
+ * transaction, or else the parent would be told that the result is lost. */
 static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *out)
 {
     const int rc = jobq__stored_result_decode(stored, &txn->batch.arena, out);
@@ -196,7 +205,8 @@ static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *
     return rc == 0;
 }
 
-jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored)
+jobq_slice jobq__child_result_reserve(jobq__txn *txn, jobq__flow_summary *summary,
+                                      jobq_slice stored)
 {
     jobq__stored_result result;
     char error[128];
@@ -222,16 +232,18 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
                                const jobq__flow_event *event)
 {
     const jobq_slice key = jobq__member_failure_key(txn, summary->id, event->index);
+    const jobq_slice child_queue = event->data;
     jobq_step outcome = failure("deleted", "the job was deleted");
     jobq_batch found = {0};
     int rc = 0;
 
     if (event->type == JOBQ_JOB_EVENT_DEAD && !txn->error)
-        rc = jobq__store_find(txn->store, event->data, event->job_id, &found);
+        rc = jobq__store_find(txn->store, child_queue, event->job_id, &found);
     if (rc >= 0 && found.first && found.first->state == JOBQ_DEAD) {
         const char *reason = jobq__reason_name(found.first->reason);
         const jobq_slice text = jobq__failure_text(txn, found.first);
 
+        /* The message is the error as a C string, or only the reason if the report is full. */
         jobq__buf_addf(jobq__txn_encoder(txn), "%.*s%c", (int)text.n,
                        text.p ? (const char *)text.p : "", '\0');
         outcome =
@@ -269,6 +281,8 @@ static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
                : failure("unknown", "the record of the failure " JOBQ__IS_UNREADABLE);
 }
 
+/* Returns what the parent is told about one child. In a withdrawn batch, a child that has not
+ * succeeded counts as RUNNING instead of as failed, because a retried parent resumes it. */
 static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary, int64_t index)
 {
     const jobq_slice stored = result_of(txn, summary->id, index);
@@ -311,7 +325,8 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
-/* This is not part of the round's commit. A repetition finds no marker, and writes nothing. */
+/* Replaces the parent's marker by the report. Returns 0, also if there is no marker, or an error
+ * code. The write is not part of `txn`, so it may be repeated, but it then finds no marker. */
 static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     enum { DELETE_MARKER, PUT_REPORT, WRITE_COUNT };
@@ -328,10 +343,11 @@ static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
                                .no_wait = true,
                                .out = &txn->batch};
     jobq__buf value = {0};
-    int rc = has_marker(txn->store, txn->queue, summary);
+    const int is_wanted = has_marker(txn->store, txn->queue, summary);
+    int rc;
 
-    if (rc <= 0)
-        return rc;
+    if (is_wanted <= 0)
+        return is_wanted;
     jobq__call_report_encode(txn, summary, &value);
     writes[PUT_REPORT].value = jobq__slice(value.p, value.n);
     rc = txn->error ? txn->error : jobq__store_attachments(txn->store, &change);
@@ -339,6 +355,8 @@ static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
     return rc;
 }
 
+/* Reports a finished batch to its parent, or sets a timer to retry after an error. Returns false if
+ * the transaction has used up its time, so that the caller must try again. */
 bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
 {
     jobq__flow_summary *summary = &task->flow->summary;

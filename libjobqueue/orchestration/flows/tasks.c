@@ -4,12 +4,14 @@
  * the jobs that waited for a finished one, pushing callbacks, and deleting expired flows. updater.h
  * lists all types.
  *
- * This work is unbounded, since one job may have thousands of dependents. A round of the
- * coordinator (coordinator/round.h) does as much as its commit has room for, and saves each
- * unfinished task in a timer, from which the next round resumes it.
+ * This work is unbounded, since one job may have thousands of dependents. A "round", which is one
+ * transaction of a queue's background work, does as much as its commit has room for. It saves each
+ * unfinished task in the payload (`subject`) of a timer, from which the next round resumes it.
  *
- * A flow's jobs are its "members". A member's "node" is the record that holds its dependents, and
- * the job itself until that is pushed (format.h).
+ * A flow's jobs are its "members", and its "summary" has its state and counters. Members and
+ * callbacks are identified by an index; those of callbacks start at JOBQ__FIRST_CALLBACK_INDEX. The
+ * "node" of each is the record that holds its dependents, and the job itself until that is pushed
+ * (format.h).
  */
 #include "orchestration/flows/tasks.h"
 
@@ -54,7 +56,7 @@ jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
 
 /* ---- enqueueing ------------------------------------------------------------------------------ */
 
-/* Returns false if the round has already read as many nodes as it may. */
+/* Adds a node to the next read. Returns false if the round has already read as much as it may. */
 static bool prefetch_node(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                           jobq__dependent node)
 {
@@ -69,7 +71,7 @@ static bool prefetch_node(jobq__flow_updater *updater, const jobq__loaded_flow *
     return true;
 }
 
-/* Returns false if there is no job to enqueue. */
+/* Pushes the node's job, and removes it from the node. Returns false if the node has no job. */
 static bool enqueue_node(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t index)
 {
     jobq__node node = jobq__node_get(updater->txn, flow->id, index);
@@ -95,7 +97,7 @@ static bool meet_dependency(jobq__flow_updater *updater, jobq__loaded_flow *flow
 {
     int64_t unmet;
 
-    if (flow->summary.kind != JOBQ_FLOW_GRAPH)
+    if (flow->summary.kind != JOBQ_FLOW_GRAPH) /* a member of a chain has only one */
         return true;
     unmet = jobq__member_unmet_get(updater->txn, flow->id, index);
     if (unmet == 0) /* the count is unreadable */
@@ -105,45 +107,46 @@ static bool meet_dependency(jobq__flow_updater *updater, jobq__loaded_flow *flow
     return unmet == 1;
 }
 
-static jobq_slice dependents_of(jobq__txn *txn, const jobq__task *task)
+/* Returns the encoded dependents of the task's member, or none if the flow has been stopped. */
+static jobq_slice dependents_to_notify(jobq__txn *txn, const jobq__task *task)
 {
     if (jobq__flow_is_stopped(&task->flow->summary))
         return jobq__slice(NULL, 0);
     return jobq__node_get(txn, task->flow->id, task->index).dependents;
 }
 
-/* Prefetches the nodes that the task will enqueue, and sets its `end`. */
+/* Prefetches the nodes that the task will enqueue, and sets its `prefetched_end`. */
 static void prefetch_task(jobq__flow_updater *updater, jobq__task *task)
 {
     const jobq__loaded_flow *flow = task->flow;
 
-    task->end = task->position;
+    task->prefetched_end = task->position;
     if (task->type == JOBQ__TASK_CALLBACK) {
         const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
 
         if (prefetch_node(updater, flow,
                           (jobq__dependent){task->index, flow->summary.callback_bytes[which]}))
-            task->end++;
+            task->prefetched_end++;
     } else if (task->type == JOBQ__TASK_NOTIFY) {
-        const jobq_slice dependents = dependents_of(updater->txn, task);
+        const jobq_slice dependents = dependents_to_notify(updater->txn, task);
 
-        while ((size_t)task->end < dependents.n / JOBQ__DEPENDENT_SIZE &&
-               prefetch_node(updater, flow, jobq__dependent_at(dependents, task->end)))
-            task->end++;
+        while ((size_t)task->prefetched_end < dependents.n / JOBQ__DEPENDENT_SIZE &&
+               prefetch_node(updater, flow, jobq__dependent_at(dependents, task->prefetched_end)))
+            task->prefetched_end++;
     }
 }
 
-/* The functions that run a task return false if it must continue in the next round. */
-
+/* Pushes the members that waited only for the task's member, which is done, and then deletes its
+ * node. Returns false if the task must continue in the next round. */
 static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
 {
     jobq__loaded_flow *flow = task->flow;
-    const jobq_slice dependents = dependents_of(updater->txn, task);
+    const jobq_slice dependents = dependents_to_notify(updater->txn, task);
 
     for (; (size_t)task->position < dependents.n / JOBQ__DEPENDENT_SIZE; task->position++) {
         const int64_t index = jobq__dependent_at(dependents, task->position).index;
 
-        if (task->position >= task->end || !jobq__txn_has_room(updater->txn))
+        if (task->position >= task->prefetched_end || !jobq__txn_has_room(updater->txn))
             return false;
         if (meet_dependency(updater, flow, index) && enqueue_node(updater, flow, index))
             flow->summary.started++;
@@ -151,25 +154,26 @@ static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
     if (dependents.n == 0 && jobq__node_get(updater->txn, flow->id, task->index).is_damaged)
         jobq__flow_report_damaged_node(updater, flow, task->index);
     else
-        jobq__node_put(updater->txn, flow->id, task->index, (jobq__node){0});
+        jobq__node_put(updater->txn, flow->id, task->index, (jobq__node){0}); /* deletes it */
     flow->summary.notifying--;
     return true;
 }
 
+/* Returns false if the task must continue in the next round. */
 static bool enqueue_callback(jobq__flow_updater *updater, const jobq__task *task)
 {
-    if (task->end == task->position) /* the round had no room to read the node */
+    if (task->prefetched_end == task->position) /* the round had no room to read the node */
         return false;
     if (!enqueue_node(updater, task->flow, task->index))
-        task->flow->summary.open_callbacks--;
+        task->flow->summary.open_callbacks--; /* the flow must not wait for it to end */
     return true;
 }
 
 /* ---- abandoning and deleting ----------------------------------------------------------------- */
 
-/* A large flow is stored in chunks, and the last one "seals" it. Abandons the flow if its creator
- * has stored no chunk for too long. */
-static void check_creator(jobq__flow_updater *updater, const jobq__task *task)
+/* Stops a partly stored flow if its producer has stored nothing for too long, and otherwise checks
+ * again later. A large flow is stored in chunks, and the last one "seals" it. */
+static void abandon_if_stalled(jobq__flow_updater *updater, const jobq__task *task)
 {
     const int64_t deadline_ms = task->flow->summary.last_chunk_at_ms + JOBQ__ABANDON_AFTER_MS;
 
@@ -177,18 +181,20 @@ static void check_creator(jobq__flow_updater *updater, const jobq__task *task)
         return;
     if (deadline_ms > updater->txn->now_ms)
         jobq__task_defer(updater, task, deadline_ms);
-    else if (updater->has_backlog) /* a chunk may be unread */
+    else if (updater->has_backlog) /* a new chunk may be among the unread events */
         jobq__task_defer(updater, task, updater->txn->now_ms + ABANDON_RECHECK_MS);
     else
         jobq__flow_abandon(updater, task->flow);
 }
 
-/* The summary is deleted first, so that no reader sees a flow whose results are missing. */
+/* Deletes an expired flow, one page of keys per round. Returns false if keys may remain. The
+ * summary is deleted first, so that no reader sees a flow whose results are missing. */
 static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__txn *txn = updater->txn;
     jobq_kv_range range;
 
+    /* The flow is in use again. Clearing the time makes advance.c set a new timer later. */
     if (flow->exists && !jobq__flow_may_expire(&flow->summary)) {
         flow->summary.expires_at_ms = 0;
         return true;
@@ -214,6 +220,7 @@ static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+/* Returns false if the caller must save the task for the next round. */
 static bool run_task(jobq__flow_updater *updater, jobq__task *task)
 {
     const jobq__loaded_flow *flow = task->flow;
@@ -223,6 +230,7 @@ static bool run_task(jobq__flow_updater *updater, jobq__task *task)
         return true;
     }
 
+    /* A flow that is gone, or only waits to be deleted ("discarded"), needs no other work. */
     if ((!flow->exists || flow->summary.is_discarded) && task->type != JOBQ__TASK_EXPIRE)
         return true;
     if (!jobq__txn_has_room(updater->txn))
@@ -237,7 +245,7 @@ static bool run_task(jobq__flow_updater *updater, jobq__task *task)
         jobq__cancel_members_start(updater, &task->flow->summary);
         return true;
     case JOBQ__TASK_ABANDON:
-        check_creator(updater, task);
+        abandon_if_stalled(updater, task);
         return true;
     case JOBQ__TASK_REPORT:
         return jobq__parent_report(updater, task);

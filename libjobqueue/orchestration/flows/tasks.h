@@ -9,7 +9,7 @@
 
 #include "orchestration/flows/updater.h"
 
-/* Adds the task of a timer that is due. */
+/* Decodes the task in the payload (`subject`) of a due timer, and adds it to the updater's list. */
 void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject);
 /* Runs or defers all tasks, including those that are added meanwhile. */
 void jobq__tasks_run(jobq__flow_updater *updater);

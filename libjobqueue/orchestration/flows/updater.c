@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations on flows (chains, batches and graphs) that advance.c and tasks.c share during one
- * round of the coordinator (coordinator/round.h): routing events, adding tasks, triggering
- * callbacks and stopping flows. They change the flow's summary (its state and counters) in memory,
- * or add to the round's transaction. updater.h documents each of them.
+ * The operations on flows (chains, batches and graphs of jobs, their "members") that advance.c and
+ * tasks.c share: routing events, adding tasks (follow-up work), triggering callbacks and stopping
+ * flows. They run within a "round", one transaction of a queue's background work, and change either
+ * that transaction or the flow's summary (its state and counters) in memory. updater.h documents
+ * each of them.
  *
  * A flow stops in one of three ways. It is cancelled; or it is "abandoned", because its producer
  * never stored ("sealed") the last of its jobs; or it is "withdrawn", because the parent job that
@@ -14,6 +15,7 @@
 #include "util/clock.h"
 #include "util/str.h"
 
+/* How long a round may spend on extra store calls. The worker fetches no jobs meanwhile. */
 enum { SLOW_WORK_MS = 50 };
 
 jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slice id)
@@ -53,7 +55,8 @@ void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_eve
         if (!in.failed)
             jobq__txn_push(txn, &push);
     } else if (event->type == JOBQ__FLOW_EVENT_CANCEL_MEMBERS) {
-        /* A later round cancels them, so that it finds the jobs that this one pushes. */
+        /* The timer leaves the cancelling to a later round, which also sees the jobs that this
+         * round pushes. */
         jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_FLOWS, event->data});
     }
 }
@@ -98,11 +101,13 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
                                  jobq_flow_callback_kind which)
 {
     jobq__flow_summary *summary = &flow->summary;
+    const bool has_callback = summary->callback_bytes[which] != 0;
+    const bool was_triggered = summary->triggered & (1 << which);
 
-    if (summary->callback_bytes[which] == 0 || summary->triggered & 1 << which)
+    if (!has_callback || was_triggered)
         return;
     summary->triggered |= 1 << which;
-    if (flow->withholds_callbacks)
+    if (flow->withholds_callbacks) /* the flow's data was erased, so the callback never runs */
         return;
     summary->open_callbacks++;
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_CALLBACK,
@@ -114,7 +119,9 @@ void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_
 {
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
-    if (flow->summary.parent.p) /* the parent may never run again to store the other members */
+    /* A stopped flow must be able to finish even if its parent never runs again. It therefore stops
+     * waiting for the parent to store more members, or to retry the dead ones. */
+    if (flow->summary.parent.p)
         flow->summary.is_sealed = true;
     flow->summary.retrying = 0;
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
@@ -122,6 +129,7 @@ void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_
 
 void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
+    /* There is nothing to cancel if the flow has finished and the parent has its outcomes. */
     if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
         return;
     flow->summary.is_withdrawn = true;

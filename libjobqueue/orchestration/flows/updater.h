@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The working state with which one round of the coordinator (coordinator/round.h) updates flows
- * (chains, batches and graphs): the flows that it has loaded, and a list of tasks.
+ * The working state for updating flows (chains, batches and graphs of jobs, their "members") during
+ * one "round", which is one transaction of a queue's background work (coordinator/round.h). It
+ * consists of the flows that were loaded, and a list of tasks.
  *
  * advance.c applies events, such as "this job is done", to the counters of flows. That takes a
  * bounded amount of work per event. Everything else, such as pushing the job's dependents, is a
  * task (tasks.c), which is saved in a timer for a later round if the commit is full. format.h
  * describes the stored records.
+ *
+ * A flow's "creator" is the process that stores it, in several chunks if it is large. Its "parent",
+ * if it has one, is the job that has started the members as its child jobs.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
 #define JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
@@ -14,25 +18,25 @@
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/format.h"
 
-/* A flow that this round has loaded. Its summary is stored at the end. */
+/* A flow that this round has loaded. Its summary (state and counters) is stored at the end. */
 typedef struct jobq__loaded_flow {
     struct jobq__loaded_flow *next;
     jobq_slice id;
-    bool exists; /* and is readable */
-    bool is_unreadable;
-    bool withholds_callbacks; /* an erasure has deleted its last active member */
+    bool exists;              /* `summary` is valid */
+    bool is_unreadable;       /* a summary is stored, but cannot be decoded; `exists` is false */
+    bool withholds_callbacks; /* run no callbacks: the flow ends because its data was erased */
     jobq__flow_summary summary;
 } jobq__loaded_flow;
 
-/* The type of a task, and the first byte of the subject of its timer. */
+/* The type of a task. It is also the first byte of the timer's payload when the task is saved. */
 typedef enum {
     JOBQ__TASK_NOTIFY = 'n',        /* tell the dependents of member `index` that it is done */
     JOBQ__TASK_CALLBACK = 'c',      /* enqueue the callback that has this `index` */
     JOBQ__TASK_STOP = 's',          /* make each queue of a stopped flow cancel its members */
-    JOBQ__TASK_ABANDON = 'a',       /* check whether the creator is still storing chunks */
+    JOBQ__TASK_ABANDON = 'a',       /* stop the flow if its creator has gone silent */
     JOBQ__TASK_EXPIRE = 'e',        /* delete the flow */
     JOBQ__TASK_REPORT = 'p',        /* give the outcomes of the members to the parent */
-    JOBQ__TASK_WATCH = 'P',         /* check whether the parent still waits */
+    JOBQ__TASK_WATCH = 'P',         /* cancel the flow if its parent no longer waits */
     JOBQ__TASK_CANCEL_MEMBERS = 'w' /* cancel_members.c, which has its own format */
 } jobq__task_type;
 
@@ -41,20 +45,22 @@ typedef struct jobq__task {
     jobq__task_type type;
     jobq__loaded_flow *flow;
     int64_t index;
-    int64_t position, end; /* the next dependent, and the first that was not prefetched */
+    /* The task's progress through the jobs to enqueue: the dependents, or one callback. */
+    int64_t position;       /* the next one to handle */
+    int64_t prefetched_end; /* the first one that this round has not read */
 } jobq__task;
 
 typedef struct {
     jobq__txn *txn;
-    jobq__outbox *outbox;
-    char *warning; /* for the log */
+    jobq__outbox *outbox; /* collects the events for other queues */
+    char *warning;        /* for the log */
     size_t warning_size;
-    bool has_backlog; /* the journal may have entries that this round has not read */
+    bool has_backlog; /* the queue may have events that this round has not read */
     jobq__loaded_flow *flows;
     jobq__task *tasks, **tasks_end;
-    size_t read_nodes, read_bytes; /* what the tasks have prefetched */
+    size_t read_nodes, read_bytes; /* how many records and bytes the tasks have read */
     int64_t slow_work_until_ms;    /* see jobq__updater_has_time */
-    size_t woken;                  /* the parents that have got their report */
+    size_t woken;                  /* how many parents were given their children's outcomes */
 } jobq__flow_updater;
 
 /* Finds the flow, or adds it and prefetches its summary. Returns NULL after an error, and for an
@@ -74,17 +80,19 @@ void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow);
 /* Stores and logs that `record`, which is a description, is damaged. */
 void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                               const char *record);
-/* Reports a damaged node, and triggers the flow's `catch`. The caller must leave the node as it is
- * and continue without it. */
+/* Reports that the record ("node") of the member or callback `index` is damaged. For a member, it
+ * also triggers the flow's `catch`. The caller must leave the node as it is and continue without
+ * it. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index);
 
 /* Adds a task for jobq__tasks_run. */
 void jobq__task_add(jobq__flow_updater *updater, jobq__task task);
-/* Stores a task in a timer. */
+/* Saves a task in a timer, so that a later round runs it at `at_ms`. */
 void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64_t at_ms);
-/* Whether the round may make another store call for cancelling or deleting. It spends at most 50 ms
- * on those, because the worker does not fetch jobs meanwhile. The first call returns true. */
+/* Whether the round may make another store call, such as cancelling a job. Asking for the first
+ * time starts a budget of 50 ms, which is short because the worker does not fetch jobs
+ * meanwhile. */
 bool jobq__updater_has_time(jobq__flow_updater *updater);
 
 /* How long a partly stored flow waits for its next chunk of members before it is abandoned. */

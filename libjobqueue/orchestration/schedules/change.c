@@ -5,8 +5,8 @@
  * interleave with a tick, which is a time at which the schedule pushes its job.
  *
  * A schedule is stored in the queue of its job, but its name is unique in the whole store. The
- * index (coordinator/txn/index.h) therefore maps each name to a "location". No commit spans two
- * queues, so moving a schedule to another queue takes five steps:
+ * index, which is the key-value map of an internal queue, therefore maps each name to a "location"
+ * that names the queue. No commit spans two queues, so moving a schedule takes five steps:
  *
  * 1. Set the location to the old queue, the new queue and the new definition.
  * 2. Stop the ticks in the old queue.
@@ -24,10 +24,11 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-enum {
-    LOCATION_CHANGED = 100, /* a result that differs from every jobq_schedule_change */
-    MAX_ATTEMPTS = 100      /* an attempt fails only if another process has made progress */
-};
+/* A return value that makes run_attempts start again. It differs from the other values that these
+ * functions return: 0, a jobq_schedule_change, or a negative error code. */
+enum { LOCATION_CHANGED = 100 };
+/* An attempt is repeated only if another process has made progress. */
+enum { MAX_ATTEMPTS = 100 };
 
 typedef struct {
     jobq_slice queue; /* absent if the schedule does not exist or is being removed */
@@ -49,7 +50,7 @@ typedef struct change {
     jobq_slice new_entry;                              /* the argument of put_location */
     void (*step)(jobq__txn *txn, struct change *self); /* what run_step is running */
     bool is_outdated;                                  /* that step found another location */
-    jobq__schedule found;                              /* output of jobq__schedule_find */
+    jobq__schedule found;                              /* the stored schedule, as last read */
 } change;
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -60,7 +61,8 @@ static int fail_not_found(jobq_slice name)
                                    (int)name.n, (const char *)name.p);
 }
 
-/* Reads the key for the schedule's name without the claim. An absent queue has no keys. */
+/* Reads the schedule or its location, depending on `kind`, without locking the queue. The value is
+ * absent (NULL) if the key does not exist or `queue` is absent. Returns 0 or an error code. */
 static int read_key(const change *self, jobq_slice queue, jobq__key_kind kind,
                     jobq_slice *value_out)
 {
@@ -150,9 +152,12 @@ static void run_step_in_txn(jobq__txn *txn, void *user_data)
         self->step(txn, self);
 }
 
-/* Runs `step` in a transaction on `queue`, unless the location has changed. It may still change
- * before the commit, but whoever acts on that takes the same claim, which makes this commit fail.
- * Returns like check_location. */
+/* Runs `step` in a transaction on `queue`, unless the location has changed. Returns 0,
+ * LOCATION_CHANGED or an error code.
+ *
+ * The location may still change between the check and the commit. That is safe: the other process
+ * must take this queue's claim before it touches the schedule, and losing the claim makes this
+ * commit fail. */
 static int run_step(change *self, jobq_slice queue, void (*step)(jobq__txn *txn, change *self))
 {
     int rc;
@@ -216,8 +221,8 @@ static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
 /* Stores `schedule`, and moves its timer from old_next_ms to its next tick. */
 static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old_next_ms)
 {
-    schedule->held = JOBQ__HELD_NO;
-    jobq__schedule_limit_next(txn, schedule);
+    schedule->held = JOBQ__HELD_NO;           /* forget why a due tick could not be pushed */
+    jobq__schedule_limit_next(txn, schedule); /* in case the clock was set back */
     jobq__schedule_put(txn, schedule);
     if (old_next_ms > 0)
         jobq__timer_cancel(txn, jobq__schedule_timer(schedule->name, old_next_ms));
@@ -264,7 +269,8 @@ static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b
            a->job.tracked == b->job.tracked && a->job.dedup_ms == b->job.dedup_ms;
 }
 
-/* The state comes from the schedule in this queue, or else from the one in the old queue. */
+/* Stores a new definition, and keeps the existing schedule's pause, ticks and counters. During a
+ * move, these come from the old queue. A changed timing starts afresh from now. */
 static void put_definition(jobq__txn *txn, const change *self, jobq__schedule schedule)
 {
     jobq__schedule old = {0};
@@ -315,8 +321,9 @@ static void delete_schedule(jobq__txn *txn, change *self)
     jobq_kv_range all = jobq__schedule_range(txn, /* limit */ 2);
     jobq__schedule schedule;
 
+    /* A queue's schedules share a record of the clock, which is deleted with the last of them. */
     if (jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
-        jobq__schedule_record(txn, self->name).p) /* this is the queue's last schedule */
+        jobq__schedule_record(txn, self->name).p)
         jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
     if (jobq__schedule_decode(jobq__schedule_record(txn, self->name), &schedule))
         jobq__timer_cancel(txn, jobq__schedule_timer(self->name, schedule.next_ms));
@@ -344,7 +351,7 @@ static int finish_move(change *self)
 
 /* Moves the schedule to the queue of self->wanted, or removes it if that is NULL. Sets whether the
  * old queue had the schedule. Returns 0, LOCATION_CHANGED or an error code. */
-static int leave_queue(change *self, bool *existed_out)
+static int move_or_remove(change *self, bool *existed_out)
 {
     schedule_location move = {.old_queue = self->location.queue, .nonce = (int64_t)jobq__rng_u64()};
     jobq__buf encoded = {0};
@@ -430,7 +437,7 @@ int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
 static int try_remove(change *self)
 {
     bool existed = false;
-    const int rc = self->location.queue.p ? leave_queue(self, &existed) : 0;
+    const int rc = self->location.queue.p ? move_or_remove(self, &existed) : 0;
 
     if (rc != 0)
         return rc;
@@ -438,7 +445,7 @@ static int try_remove(change *self)
 }
 
 /* Replaces an unreadable location by searching the queues. `txn` has the index's claim. */
-static void find_location(jobq__txn *txn, void *name)
+static void repair_location(jobq__txn *txn, void *name)
 {
     const change self = {
         .store = txn->store, .name = *(const jobq_slice *)name, .memory = &txn->batch};
@@ -469,7 +476,8 @@ int jobq__schedule_remove(jobq__store *store, jobq_slice name)
 
     if (rc != JOBQ_EPROTO)
         return rc;
-    rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, find_location, &name);
+    /* JOBQ_EPROTO means that a record is unreadable. Removing the schedule must still work. */
+    rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, repair_location, &name);
     return rc < 0 ? rc : run_change(self, try_remove);
 }
 
@@ -491,9 +499,10 @@ static int store_in_place(change *self)
     const bool is_unchanged = existed > 0 && has_same_definition(self->wanted, &self->found);
     int rc = existed < 0 ? existed : 0;
 
-    /* A tick that has been waiting for this worker is retried now, because the worker may exit
-     * before the next regular retry. A schedule is still moving only if a failover has lost the
-     * location of the move. */
+    /* An unchanged schedule is stored again in two cases, to restart its ticks at once:
+     * - NOT_DECLARED: a tick waits for a worker that declares the schedule. The caller is such a
+     *   worker, and may exit before the tick's next regular retry.
+     * - MOVING: a move has stopped the ticks, and a failover has then lost the move's location. */
     if (rc == 0 && (!is_unchanged || self->found.held == JOBQ__HELD_NOT_DECLARED ||
                     self->found.held == JOBQ__HELD_MOVING))
         rc = run_step(self, self->location.queue, put_wanted);
@@ -520,7 +529,7 @@ static int try_store(change *self)
         return rc ? rc : store_in_place(self);
     }
 
-    rc = leave_queue(self, &existed);
+    rc = move_or_remove(self, &existed);
     if (rc != 0)
         return rc;
     return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
@@ -549,7 +558,9 @@ static int has_declaring_worker(change *self)
     return rc;
 }
 
-/* The workers are read after the schedule, because a worker registers before it stores one. */
+/* Stores self->wanted, unless a live worker declares the definition that is stored now. A worker
+ * registers before it stores its schedules, so reading the workers after the schedule cannot miss
+ * the one that stored it. */
 static int try_restore(change *self)
 {
     const int exists = read_schedule(self, self->location.queue, &self->found);

@@ -14,8 +14,12 @@
 #include "util/str.h"
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
-enum { LAST_DAY = 0, SUNDAY = 0, SUNDAY_TOO = 7, NAME_LENGTH = 3, DAY_MINUTES = 1440 };
-/* While the weekday field is parsed, its set has jobq__cron.nth_weekdays from this bit on. */
+enum { NAME_LENGTH = 3, DAY_MINUTES = 1440 };
+enum { LAST_DAY = 0 }; /* no month has a day 0, so that bit stands for "L", the last day */
+enum { SUNDAY = 0, SUNDAY_AS_7 = 7 }; /* cron accepts both numbers */
+/* Items such as "fri#2" and "friL" set bit WEEK_DAYS * week + weekday of jobq__cron.nth_weekdays,
+ * where `week` is 1 to MAX_WEEK, or LAST_WEEK. The parser returns one set per field, so it keeps
+ * these bits above the plain weekdays, shifted by FIRST_NTH_BIT. */
 enum { FIRST_NTH_BIT = 8, WEEK_DAYS = 7, LAST_WEEK = 0, MAX_WEEK = 5 };
 
 static const struct {
@@ -87,21 +91,22 @@ static uint64_t read_range(jobq__scanner *in, int field)
     if (jobq__scan_accept(in, "/"))
         step = (int)jobq__scan_number(in, 1, 2);
     if (field == WEEKDAY && to == SUNDAY && from > to) /* as in "fri-sun" */
-        to = SUNDAY_TOO;
-    if (from < min || to > (field == WEEKDAY ? SUNDAY_TOO : max) || step < 1 ||
+        to = SUNDAY_AS_7;
+    if (from < min || to > (field == WEEKDAY ? SUNDAY_AS_7 : max) || step < 1 ||
         step > max - min + 1)
         return 0;
     return range_set(from, to, step);
 }
 
-/* Reads "WL" or "W#N". If there is neither, it reads nothing and returns the empty set. */
+/* Reads an item such as "friL" (the month's last Friday) or "fri#2" (its second). If there is none,
+ * it reads nothing and returns the empty set. */
 static uint64_t read_nth_weekday(jobq__scanner *in)
 {
     jobq__scanner rest = *in;
     const int weekday = read_value(&rest, WEEKDAY);
     int week = LAST_WEEK;
 
-    if (weekday < 0 || weekday > SUNDAY_TOO)
+    if (weekday < 0 || weekday > SUNDAY_AS_7)
         return 0;
     if (!jobq__scan_accept(&rest, "Ll")) {
         week = jobq__scan_accept(&rest, "#") ? (int)jobq__scan_number(&rest, 1, 2) : -1;
@@ -135,7 +140,7 @@ static uint64_t read_field(jobq__scanner in, int field)
             return 0;
         set |= item;
     } while (jobq__scan_accept(&in, ","));
-    if (field == WEEKDAY && contains(set, SUNDAY_TOO))
+    if (field == WEEKDAY && contains(set, SUNDAY_AS_7))
         set |= 1u << SUNDAY;
     return in.p == in.end ? set : 0;
 }
@@ -168,12 +173,15 @@ static jobq_slice expand_alias(jobq_slice expression)
     return expression;
 }
 
+/* Whether a day field is anything but a wildcard for all days. If both day fields are restricted, a
+ * date need only match one of them: "0 0 13 * fri" runs on each 13th and on each Friday. */
 static bool is_restricted(jobq__scanner word, int field, uint64_t set)
 {
     return (*word.p != '*' && *word.p != '?') ||
            set != range_set(fields[field].min, fields[field].max, 1);
 }
 
+/* Returns false for an impossible date, such as February 30. */
 static bool matches_any_date(const jobq__cron *cron)
 {
     enum { LEAP_YEAR = 2000 };
@@ -182,7 +190,7 @@ static bool matches_any_date(const jobq__cron *cron)
         if (contains(cron->months, month) &&
             cron->days & range_set(LAST_DAY, jobq__month_length(LEAP_YEAR, month), 1))
             return true;
-    return cron->either_day;
+    return cron->either_day; /* the weekday alone can still match */
 }
 
 int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
@@ -215,7 +223,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
                         .hours = sets[HOUR],
                         .days = sets[DAY],
                         .months = sets[MONTH],
-                        .weekdays = sets[WEEKDAY] & range_set(SUNDAY, SUNDAY_TOO, 1),
+                        .weekdays = sets[WEEKDAY] & range_set(SUNDAY, SUNDAY_AS_7, 1),
                         .nth_weekdays = sets[WEEKDAY] >> FIRST_NTH_BIT,
                         .has_minute_wildcard = *words[MINUTE].p == '*',
                         .either_day = is_restricted(words[DAY], DAY, sets[DAY]) &&
@@ -230,6 +238,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
 
 /* ---- matching -------------------------------------------------------------------------------- */
 
+/* `days` counts from 1970-01-01. */
 static bool matches_date(const jobq__cron *cron, int64_t days)
 {
     const int weekday = jobq__weekday(days);

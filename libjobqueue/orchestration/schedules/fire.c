@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a job for each tick (due time) of a schedule. Every schedule has a timer for its next
- * tick, and each round of the coordinator (coordinator/round.h) passes the due timers to
- * jobq__schedules_tick. The commit that pushes the job also stores the next tick, so no tick is
- * pushed twice, however many workers there are.
+ * Pushes a job for each tick (due time) of a schedule. Every schedule has a stored timer for its
+ * next tick, whose `subject` is the schedule's name. Each "round", which is one transaction of a
+ * queue's background work (coordinator/round.h), passes the due timers to jobq__schedules_tick. The
+ * commit that pushes the job also stores the next tick, so no tick is pushed twice, however many
+ * workers there are.
  *
  * A tick that cannot be pushed now, for example because the queue is paused or full, is "held": the
  * schedule keeps it as its next tick, and a new timer tries again. The option `missed` then decides
@@ -20,13 +21,14 @@
 #include "util/str.h"
 
 enum {
-    MAX_MISSED_JOBS = 100,   /* for missed=all */
-    MISSED_AFTER_MS = 60000, /* for missed=skip */
+    MAX_MISSED_JOBS = 100,   /* missed=all pushes at most this many of the latest ticks */
+    MISSED_AFTER_MS = 60000, /* missed=skip drops a tick that is later than this */
     MIN_RETRY_MS = 1000,
     MAX_RETRY_MS = 30000,
-    CHECKS_PER_ROUND = 100 /* schedules, after the clock has stepped back */
+    CHECKS_PER_ROUND = 100 /* how many schedules correct_after_clock_change handles at once */
 };
 
+/* What a round has done for one schedule. jobq__schedules_report needs it after the commit. */
 struct jobq__tick_result {
     const struct jobq__tick_result *next;
     jobq_slice name;
@@ -101,9 +103,10 @@ static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule 
     return state->free_capacity <= 0 ? JOBQ__HELD_QUEUE_FULL : JOBQ__HELD_NO;
 }
 
-/* The cause may be permanent, so the retries slow down. A paused queue is the exception, because
- * its schedules should continue as soon as it is resumed. */
-static void hold(jobq__txn *txn, const jobq__schedule *schedule)
+/* Sets the timer that retries a held tick. The cause may be permanent, so the delay grows: it is
+ * the time by which the tick is late, within bounds. A paused queue is the exception, because its
+ * schedules should continue as soon as it is resumed. */
+static void set_retry_timer(jobq__txn *txn, const jobq__schedule *schedule)
 {
     int64_t retry_ms = txn->now_ms - schedule->next_ms;
 
@@ -137,7 +140,8 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
     while (tick_ms <= txn->now_ms && state->free_capacity > 0 && jobq__txn_has_room(txn)) {
         jobq_push job = jobq__schedule_job(txn, schedule, tick_ms);
 
-        /* A producer may fill the queue before the commit. The tick would then be lost. */
+        /* The capacity was checked above. If the commit checked it again, the tick would be lost
+         * when a producer fills the queue in between. */
         job.ignore_capacity = true;
         jobq__txn_push(txn, &job);
         state->free_capacity--;
@@ -154,7 +158,8 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
     jobq__timer_set(txn, jobq__schedule_timer(schedule->name, tick_ms));
 }
 
-/* A worker of a later version may be able to read the schedule, so it keeps a timer. */
+/* Warns about an unreadable schedule, and sets its timer again, because a worker of a later version
+ * may be able to read it. */
 static void postpone_unreadable(tick_state *state, jobq_slice name)
 {
     jobq__timer_set(state->txn, jobq__schedule_timer(name, state->txn->now_ms + MIN_RETRY_MS));
@@ -165,7 +170,8 @@ static void postpone_unreadable(tick_state *state, jobq_slice name)
     jobq__error_clear();
 }
 
-static void run_schedule(tick_state *state, jobq__schedule *schedule)
+/* Pushes the due ticks, or sets schedule->held to the reason why it cannot. */
+static void push_or_hold(tick_state *state, jobq__schedule *schedule)
 {
     jobq__timing timing;
     int rc;
@@ -202,22 +208,24 @@ static void handle_timer(tick_state *state, jobq__timer timer)
         return;
     }
 
-    /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
+    /* Ignore a leftover retry timer of a schedule that has since been paused, moved to another
+     * queue or given a later tick. */
     if (schedule.is_paused || schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
         return;
     if (!jobq__txn_has_room(txn)) {
         jobq__timer_set(txn, timer);
         return;
     }
-    run_schedule(state, &schedule);
+    push_or_hold(state, &schedule);
     if (schedule.held != JOBQ__HELD_NO)
-        hold(txn, &schedule);
+        set_retry_timer(txn, &schedule);
     jobq__schedule_put(txn, &schedule);
 }
 
 /* ---- after the clock has stepped back -------------------------------------------------------- */
 
-/* The timer is set in any case, because that of a held tick is on the wrong clock too. */
+/* Brings a schedule's next tick forward if it is too far ahead. The timer is set even if the tick
+ * is unchanged, because the retry timer of a held tick may be far in the future too. */
 static void correct_schedule(jobq__txn *txn, jobq_slice key)
 {
     jobq__schedule schedule;
@@ -236,8 +244,9 @@ static void correct_schedule(jobq__txn *txn, jobq_slice key)
 }
 
 /* If the store's clock has stepped back, the next ticks may be far in the future. This corrects all
- * schedules of the queue, one page per round. */
-static void check_clock(jobq__txn *txn)
+ * schedules of the queue, one page per round. The stored `clock` has the latest time that was seen,
+ * and the key at which an unfinished correction continues. */
+static void correct_after_clock_change(jobq__txn *txn)
 {
     const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
     const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
@@ -268,9 +277,10 @@ static void check_clock(jobq__txn *txn)
 
 /* ---- skipped runs ---------------------------------------------------------------------------- */
 
-/* A tick is also skipped if an unfinished job has its unique key, but only the commit's result
- * shows that. This function then leaves a message in the queue's journal (event log), from which
- * the next round corrects the schedule's counters. */
+/* A push "conflicts", and its tick is skipped, if an unfinished job has its unique key. Only the
+ * commit's result shows that, when the schedule has already been stored as if the push had
+ * succeeded. This function leaves a message in the queue's journal (event log), from which the next
+ * round corrects the schedule's `skipped` and `last_ms`. */
 static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
@@ -278,15 +288,16 @@ static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, in
     jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
     jobq__encode_bytes(out, result->name);
     jobq__encode_int(out, conflicts);
-    jobq__encode_int(out, result->last_ms);
-    /* The jobs have the same key, so only the first can have been stored. */
+    jobq__encode_int(out, result->last_ms); /* the last tick that was assumed to be pushed */
+    /* The last tick that really was pushed. All jobs of a schedule have the same unique key, so at
+     * most the first of this round has been stored. */
     jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
                                                                   : result->previous_ms);
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
 /* Applies a message from append_conflicts to its schedule. Ignores other entries. */
-static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
+static void apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
     jobq__schedule schedule;
@@ -303,6 +314,7 @@ static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
         conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS) {
         jobq__txn_fail_input(txn);
     } else if (!jobq__txn_has_room(txn)) {
+        /* The commit is full, so the message goes back into the journal for the next round. */
         jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
         jobq__txn_append(txn, jobq__txn_sealed(txn));
     } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
@@ -341,6 +353,7 @@ bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *resul
     for (const jobq__tick_result *result = results; result; result = result->next) {
         int64_t conflicts = 0;
 
+        /* A push has a positive result if it was dropped as a duplicate. */
         for (size_t i = 0; i < result->push_count; i++)
             conflicts += txn->commit.pushes[result->first_push + i].result > 0;
         if (conflicts > 0)
@@ -374,10 +387,10 @@ const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *wa
             jobq__txn_prefetch(txn,
                                jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
     for (size_t i = 0; i < round->entry_count; i++)
-        count_conflicts(txn, &round->entries[i]);
+        apply_conflicts(txn, &round->entries[i]);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
-    check_clock(txn);
+    correct_after_clock_change(txn);
     return state.results;
 }

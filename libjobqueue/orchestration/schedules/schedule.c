@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes schedules, and builds the job for a tick (a time at which a schedule pushes its job).
+ *
+ * Each queue with schedules also has a "clock" record with the latest time at which one was
+ * written. If that is in the future, the store's clock has been set back, and fire.c corrects the
+ * next ticks. schedule.h documents the functions.
  */
 #include "orchestration/schedules/schedule.h"
 
@@ -15,6 +19,7 @@
 #include "util/error.h"
 #include "util/sha256.h"
 
+/* Returns 64 bits of the SHA-256 digest. */
 static int64_t hash_bytes(const void *p, size_t n)
 {
     unsigned char digest[JOBQ__SHA256_SIZE] = {0};
@@ -87,6 +92,8 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     return true;
 }
 
+/* A "declaration" is NAME@HASH. A worker publishes one for each schedule in its code. The hash
+ * covers only the definition, so it stays the same as the schedule runs. */
 void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedule)
 {
     const jobq__schedule definition = {.name = schedule->name,
@@ -152,7 +159,8 @@ jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
     jobq__schedule_clock clock = {.latest_ms = jobq__decode_int(&in)};
 
     clock.cursor = jobq__decode_cursor(&in, JOBQ__KEY_SCHEDULE);
-    /* Assuming that the clock has stepped back is always safe, and gets the record replaced. */
+    /* An unreadable record is given a time in the far future. fire.c then checks all schedules,
+     * which is harmless, and writes a new record. */
     if (jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE)
         return (jobq__schedule_clock){.latest_ms = JOBQ__NEVER_MS};
     return clock;
@@ -187,7 +195,7 @@ void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule)
         schedule->next_ms = jobq__timing_limit_next(&timing, schedule->next_ms, txn->now_ms);
         jobq__timing_free(&timing);
     } else if (rc == JOBQ_EINVAL && !txn->error) {
-        jobq__error_clear(); /* this host lacks the time zone */
+        jobq__error_clear(); /* this host lacks the time zone, so the tick stays as it is */
     } else {
         jobq__txn_fail(txn, rc);
     }
@@ -236,7 +244,7 @@ jobq_push jobq__schedule_job(jobq__txn *txn, const jobq__schedule *schedule, int
     char id[JOBQ__UUID_SIZE];
 
     jobq__id_new_job(id);
-    jobq__queue_tag(job.queue, id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(job.queue, id + JOBQ__TAG_OFFSET); /* an id contains a hash of its queue */
     job.id = jobq__txn_copy(txn, jobq__slice_text(id));
     job.header = build_header(txn, schedule, tick_ms);
     return job;

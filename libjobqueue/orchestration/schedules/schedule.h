@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * A stored schedule. It is one key in the queue of its job, and holds the job to push and the next
- * tick (the time at which to push it). Unless the schedule is paused, a timer makes the coordinator
- * look at it no later than that.
+ * A stored schedule. It is one record in the key-value map of its job's queue, and holds the job to
+ * push and the next tick (the time at which to push it). Unless the schedule is paused, a stored
+ * timer makes a worker look at it no later than that (fire.c).
  *
  * A schedule is "declared" if it comes from a worker's code instead of an API call. Such a worker
- * lists NAME@HASH in its record, with a hash of the definition. The schedule runs
+ * lists NAME@HASH, with a hash of the definition, when it registers in the store. The schedule runs
  * only while a live worker lists the stored definition.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_SCHEDULE_H
@@ -14,7 +14,7 @@
 #include "orchestration/coordinator/txn/timers.h"
 #include "orchestration/schedules/timing.h"
 
-enum { JOBQ__SCHEDULE_NAME_MAX = 200 }; /* bytes; leaves room in a unique key */
+enum { JOBQ__SCHEDULE_NAME_MAX = 200 }; /* bytes; must fit into a job's unique key */
 
 /* The keys that are added to the context of each job. */
 #define JOBQ__CONTEXT_SCHEDULE "schedule"
@@ -25,11 +25,11 @@ typedef enum {
     JOBQ__HELD_NO,
     JOBQ__HELD_QUEUE_PAUSED,
     JOBQ__HELD_QUEUE_FULL,
-    JOBQ__HELD_NOT_DECLARED,
+    JOBQ__HELD_NOT_DECLARED, /* no live worker declares it */
     JOBQ__HELD_UNKNOWN_TIMEZONE,
     JOBQ__HELD_MOVING,     /* the schedule is leaving this queue, and has no more ticks in it */
     JOBQ__HELD_UNREADABLE, /* only in listings; never stored */
-    JOBQ__HELD_REASONS
+    JOBQ__HELD_REASONS     /* the number of values */
 } jobq__held_reason;
 
 typedef struct {
@@ -47,10 +47,11 @@ typedef struct {
     int64_t skipped; /* the number of ticks that were missed, or whose unique key was in use */
 } jobq__schedule;
 
-/* One key of each queue that has schedules. It shows a round that the clock has stepped back. */
+/* A record that detects when the store's clock is set back: `latest_ms` is then in the future, and
+ * fire.c corrects the next ticks. Each queue with schedules has one. */
 typedef struct {
     int64_t latest_ms; /* the latest time at which a schedule was written; 0 if there is none */
-    jobq_slice cursor; /* the key at which the check after such a step continues, or absent */
+    jobq_slice cursor; /* the key of the schedule at which that correction continues, or absent */
 } jobq__schedule_clock;
 
 jobq_slice jobq__schedule_clock_key(jobq__txn *txn);
@@ -75,9 +76,9 @@ int jobq__schedule_fail_unreadable(jobq_slice name);
 bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out);
 /* Returns the schedule's encoded record, or an absent slice. */
 jobq_slice jobq__schedule_record(jobq__txn *txn, jobq_slice name);
-/* Stores the schedule, but does not set its timer. */
+/* Stores the schedule and advances the queue's jobq__schedule_clock. It does not set the timer. */
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule);
-/* Corrects a next tick that is too far ahead; see jobq__timing_limit_next. */
+/* Brings schedule->next_ms forward if it is too far ahead because the clock was set back. */
 void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule);
 /* Returns the range of the first `limit` schedules of the transaction's queue. */
 jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit);

@@ -2,12 +2,16 @@
  *
  * Computes ticks (the times at which a schedule pushes a job), including the behaviour when the
  * clocks change for daylight saving time.
+ *
+ * Times are in seconds unless their names end in _ms. A "period" is a stretch of time in which the
+ * zone's offset from UTC is constant, such as one summer. timing.h documents the public functions.
  */
 #include "orchestration/schedules/timing.h"
 
 #include "util/calendar.h"
 
-/* A zone could skip every local time that an expression matches, so the search needs an end. */
+/* A zone could skip every local time that an expression matches, so the search needs an end. The
+ * rarest date, February 29 on a given weekday, recurs within 40 years. */
 enum { MAX_SEARCH_SECONDS = 41 * 366 * JOBQ__DAY_SECONDS };
 enum { MAX_COUNTED_TICKS = 1000 };
 
@@ -31,25 +35,33 @@ void jobq__timing_free(jobq__timing *timing)
     jobq__zone_free(&timing->zone);
 }
 
-/* Returns the local time from which to search for a tick at or after `at`, which is in `period`.
+/* Returns the local time from which to search for a tick at or after the Unix time `at`, which is
+ * in `period`. That is the local time of `at`, except just after the clocks have changed:
  *
- * An expression that matches every hour follows the clock as it is. For any other, the search
- * continues at the local time at which the previous period ended. That includes the times that the
- * clocks skipped, and excludes those that they repeat. A wildcard in the minute field stands for a
- * frequency, so such an expression also matches the repeated times. */
+ * - They went forward from 2:00 to 3:00. The search starts at 2:00, so that a job for 2:30 is not
+ *   lost.
+ * - They went back from 3:00 to 2:00. The search starts at 3:00, so that a job for 2:30 does not
+ *   run twice. A wildcard in the minute field asks for a frequency, though, so such an expression
+ *   also runs in the repeated hour.
+ *
+ * Neither exception applies to an expression that matches every hour. */
 static int64_t search_start(const jobq__timing *timing, jobq__zone_period period, int64_t at)
 {
     const int64_t local = at + period.offset;
-    int64_t previous_end;
+    int64_t previous_end; /* the local time at which the previous period ended */
+    bool is_repeated_time;
 
     if (period.start <= 0 || jobq__cron_matches_every_hour(&timing->cron))
         return local;
     previous_end = period.start + jobq__zone_period_at(&timing->zone, period.start - 1).offset;
-    if (previous_end > local && timing->cron.has_minute_wildcard)
+    is_repeated_time = previous_end > local;
+    if (is_repeated_time && timing->cron.has_minute_wildcard)
         return local;
-    return at == period.start || previous_end > local ? previous_end : local;
+    return at == period.start || is_repeated_time ? previous_end : local;
 }
 
+/* Searches one period after another, because a local time maps to one Unix time only within a
+ * period. */
 static int64_t next_cron_tick(const jobq__timing *timing, int64_t after_ms)
 {
     const int64_t first = after_ms / 1000 + 1;
@@ -74,6 +86,8 @@ int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms)
     return tick_ms < JOBQ__NEVER_MS ? tick_ms : JOBQ__NEVER_MS;
 }
 
+/* A stored next tick that is more than two ticks ahead means that the clock was set back. It is
+ * then replaced by the first tick after now. */
 int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int64_t now_ms)
 {
     const int64_t first_ms = jobq__timing_next(timing, now_ms);
@@ -81,6 +95,7 @@ int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int
     return next_ms > jobq__timing_next(timing, first_ms) ? first_ms : next_ms;
 }
 
+/* Whether at least `count` ticks lie after `after_ms` and no later than `now_ms`. */
 static bool has_due_ticks(const jobq__timing *timing, int64_t after_ms, int64_t now_ms, int count)
 {
     for (int i = 0; i < count && after_ms <= now_ms; i++)
@@ -88,6 +103,7 @@ static bool has_due_ticks(const jobq__timing *timing, int64_t after_ms, int64_t 
     return after_ms <= now_ms;
 }
 
+/* Skips all but the last `count` due ticks, and returns the first that remains. */
 int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,
                                   int count)
 {
@@ -97,7 +113,8 @@ int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, 
         return first_ms;
     if (timing->every_ms > 0)
         return first_ms + ((now_ms - first_ms) / timing->every_ms - (count - 1)) * timing->every_ms;
-    /* At least `count` due ticks come after low_ms, and fewer come after high_ms. */
+    /* A cron expression can only be evaluated forwards, so this is a binary search. At least
+     * `count` due ticks come after low_ms, and fewer come after high_ms. */
     while (high_ms - low_ms > 1) {
         const int64_t middle_ms = low_ms + (high_ms - low_ms) / 2;
 

@@ -30,11 +30,13 @@ int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out);
 void jobq__timing_free(jobq__timing *timing);
 /* Returns the first tick after `after_ms`, which is not negative. An interval counts from there. */
 int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms);
-/* Returns `next_ms`, or the first tick after `now_ms` if `next_ms` is more than two ticks ahead, as
- * it is after the clock has stepped back. The spare tick keeps a small step from repeating one. */
+/* Corrects a stored next tick after the clock was set back. If `next_ms` is more than two ticks
+ * ahead, returns the first tick after `now_ms`, and otherwise `next_ms`. Allowing two ticks keeps a
+ * small adjustment, such as from 12:00:01 to 11:59:59, from repeating the tick at 12:00. */
 int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int64_t now_ms);
-/* Of the ticks from `first_ms` (a tick) to `now_ms`, returns the earliest of the last `count`. The
- * cost grows only logarithmically with the number of ticks that it skips. */
+/* Skips all but the last `count` ticks from `first_ms` (a tick) to `now_ms`, and returns the first
+ * that remains. For hourly ticks from 1:00 to 5:30 and a count of 2, that is 4:00. The cost grows
+ * only logarithmically with the number of skipped ticks. */
 int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,
                                   int count);
 /* Counts the ticks from `first_ms` (a tick) that are before `end_ms`. For a cron expression it

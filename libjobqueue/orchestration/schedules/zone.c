@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads TZif files. A file lists transitions (the times at which the offset from UTC changes), each
- * with a type that holds the new offset. Since version 2, a block with 32-bit times is followed by
- * one with 64-bit times, and by a rule for all later years.
+ * Reads the system's time zone files (TZif, RFC 8536), for cron schedules. A file lists transitions
+ * (the times at which the offset from UTC changes), each with a type that holds the new offset.
+ * Since version 2, a block with 32-bit times is followed by one with 64-bit times, and by a rule
+ * for all later years.
  */
 #include "orchestration/schedules/zone.h"
 
@@ -19,15 +20,17 @@
 #include "util/error.h"
 
 enum { HEADER_SIZE = 44, VERSION_OFFSET = 4, COUNTS_OFFSET = 20, TYPE_SIZE = 6 };
+/* The header's 32-bit table lengths, in the order in which the file has them. */
 enum { UT_COUNT, STD_COUNT, LEAP_COUNT, TIME_COUNT, TYPE_COUNT, CHAR_COUNT, COUNTS };
-enum { MAX_FILE_SIZE = 65536, MAX_OFFSET = 26 * 3600 };
+enum { MAX_FILE_SIZE = 65536, MAX_UTC_OFFSET_SECONDS = 26 * 3600 };
 
 static int64_t transition_time(const jobq__zone *zone, size_t i)
 {
     return jobq__read_int_be(zone->times + i * zone->time_size, zone->time_size);
 }
 
-static int64_t type_offset(const jobq__zone *zone, size_t type)
+/* Returns seconds ahead of UTC. The built-in zone UTC has no tables. */
+static int64_t utc_offset_of_type(const jobq__zone *zone, size_t type)
 {
     return zone->types ? jobq__read_int_be(zone->types + type * TYPE_SIZE, 4) : 0;
 }
@@ -37,7 +40,7 @@ static int64_t type_offset(const jobq__zone *zone, size_t type)
 static bool has_valid_tables(const jobq__zone *zone, size_t type_count)
 {
     for (size_t i = 0; i < type_count; i++)
-        if (llabs(type_offset(zone, i)) > MAX_OFFSET)
+        if (llabs(utc_offset_of_type(zone, i)) > MAX_UTC_OFFSET_SECONDS)
             return false;
     for (size_t i = 0; i < zone->transition_count; i++)
         if (zone->type_indexes[i] >= type_count ||
@@ -59,7 +62,8 @@ static bool read_block(jobq_slice *rest, size_t time_size, jobq__zone *zone)
     size = HEADER_SIZE + counts[TIME_COUNT] * (time_size + 1) + counts[TYPE_COUNT] * TYPE_SIZE +
            counts[CHAR_COUNT] + counts[STD_COUNT] + counts[UT_COUNT];
 
-    /* The zones below "right/" count leap seconds, which the store's clock does not. */
+    /* Zones that count leap seconds, such as right/Europe/Berlin, are rejected, because the store's
+     * clock does not count them. */
     if (counts[LEAP_COUNT] > 0 || size > rest->n)
         return false;
     zone->time_size = time_size;
@@ -87,10 +91,11 @@ bool jobq__zone_parse(jobq_slice file, jobq__zone *zone_out)
     jobq_slice rest = file;
     jobq__zone zone = {0};
 
-    if (!read_block(&rest, 4, &zone))
+    if (!read_block(&rest, /* time_size */ 4, &zone))
         return false;
+    /* Version 1 has the version byte 0. In later versions, the second block replaces the first. */
     if (((const char *)file.p)[VERSION_OFFSET] != 0 &&
-        !(read_block(&rest, 8, &zone) && read_footer(rest, &zone)))
+        !(read_block(&rest, /* time_size */ 8, &zone) && read_footer(rest, &zone)))
         return false;
     *zone_out = zone;
     return true;
@@ -98,7 +103,8 @@ bool jobq__zone_parse(jobq_slice file, jobq__zone *zone_out)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-/* A name without dots cannot leave the zone directory. "localtime" differs between hosts. */
+/* Whether the name is safe to use as a path. Dots are rejected, so that it cannot leave the zone
+ * directory. "localtime" is rejected because it differs between hosts. */
 static bool is_zone_name(jobq_slice name)
 {
     static const char allowed[] =
@@ -174,8 +180,9 @@ void jobq__zone_free(jobq__zone *zone)
 jobq__zone_period jobq__zone_period_at(const jobq__zone *zone, int64_t at)
 {
     size_t passed = 0, limit = zone->transition_count;
-    jobq__zone_period period = {INT64_MIN, INT64_MAX, type_offset(zone, 0)}, by_rule;
+    jobq__zone_period period = {INT64_MIN, INT64_MAX, utc_offset_of_type(zone, 0)}, by_rule;
 
+    /* A binary search counts the transitions at or before `at`. */
     while (passed < limit) {
         const size_t middle = passed + (limit - passed) / 2;
 
@@ -187,13 +194,15 @@ jobq__zone_period jobq__zone_period_at(const jobq__zone *zone, int64_t at)
 
     if (passed > 0) {
         period.start = transition_time(zone, passed - 1);
-        period.offset = type_offset(zone, zone->type_indexes[passed - 1]);
+        period.offset = utc_offset_of_type(zone, zone->type_indexes[passed - 1]);
     }
 
     if (passed < zone->transition_count)
         period.end = transition_time(zone, passed);
     if (passed < zone->transition_count || !zone->has_rule)
         return period;
+
+    /* After the last transition, the footer's rule applies. */
     by_rule = jobq__zone_rule_period(&zone->rule, at);
     if (by_rule.start < period.start)
         by_rule.start = period.start;

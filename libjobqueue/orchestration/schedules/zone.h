@@ -8,12 +8,15 @@
 
 #include "orchestration/schedules/zone_rule.h"
 
-/* A zero-initialized zone is UTC. */
+/* A zone is a list of transitions, the times at which its offset from UTC changes. The tables point
+ * into the file's contents. A zero-initialized zone is UTC. */
 typedef struct {
-    void *file;                                /* owned; NULL unless jobq__zone_load read a file */
-    const unsigned char *times;                /* of the transitions, ascending */
-    const unsigned char *type_indexes, *types; /* an index per transition, and what it refers to */
-    size_t transition_count, time_size;
+    void *file;                        /* owned; NULL unless jobq__zone_load read a file */
+    const unsigned char *times;        /* of the transitions, ascending */
+    const unsigned char *type_indexes; /* for each transition, an index into `types` */
+    const unsigned char *types;        /* each entry begins with an offset from UTC */
+    size_t transition_count;
+    size_t time_size; /* the bytes per entry of `times`: 4 or 8 */
     bool has_rule;
     jobq__zone_rule rule; /* applies after the last transition */
 } jobq__zone;

@@ -2,12 +2,17 @@
  *
  * Parses and evaluates the POSIX TZ string at the end of a time zone file. Its form is
  * NAME OFFSET [NAME [OFFSET] ,DATE[/TIME] ,DATE[/TIME]], and its offsets count westwards.
+ *
+ * For example, "CET-1CEST,M3.5.0,M10.5.0/3" is one hour ahead of UTC. Its daylight saving time
+ * lasts from the last (5) Sunday (0) of March (3), at the default time of 2:00, to the last Sunday
+ * of October at 3:00.
  */
 #include "orchestration/schedules/zone_rule.h"
 
 #include "util/calendar.h"
 #include "util/scanner.h"
 
+/* RFC 8536 allows the TIME of a change to be just under a week before or after its DATE. */
 enum { HOUR_SECONDS = 3600, MAX_OFFSET_HOURS = 24, MAX_TIME_HOURS = 167 };
 
 static char peek(const jobq__scanner *in)
@@ -50,6 +55,8 @@ static void skip_name(jobq__scanner *in)
     in->failed |= in->p == start;
 }
 
+/* Reads ",DATE[/TIME]". The kinds of DATE are named as in POSIX: Mmonth.week.weekday, Jn (a day of
+ * the year from 1), and a plain n (a day of the year from 0). */
 static jobq__zone_change read_change(jobq__scanner *in)
 {
     jobq__zone_change change = {.kind = 'n'};
@@ -108,6 +115,8 @@ static int64_t day_of_change(const jobq__zone_change *change, int64_t year)
         return change->day < JULIAN_MARCH_1
                    ? jobq__date_to_days(year, 1, 1) + change->day - 1
                    : jobq__date_to_days(year, 3, 1) + change->day - JULIAN_MARCH_1;
+
+    /* Week 5 means the last such weekday, which is the fourth if the month has no fifth. */
     first = jobq__date_to_days(year, change->month, 1);
     day = (change->day - jobq__weekday(first) + 7) % 7 + 7 * (change->week - 1);
     return first + (day < jobq__month_length(year, change->month) ? day : day - 7);
@@ -134,6 +143,8 @@ static int64_t local_time_of(const jobq__zone_change *change, int64_t year)
     return day_of_change(change, year) * JOBQ__DAY_SECONDS + change->seconds;
 }
 
+/* Finds the period of constant offset around `at`: starts with all of time, and narrows it by each
+ * change of the clocks in the nearby years. */
 jobq__zone_period jobq__zone_rule_period(const jobq__zone_rule *rule, int64_t at)
 {
     jobq__zone_period period = {INT64_MIN, INT64_MAX, rule->standard_offset};

@@ -16,7 +16,11 @@ typedef struct {
 
 /* A yearly change of the clocks. */
 typedef struct {
-    char kind;       /* 'M': month, week and weekday. 'J' or 'n': day of the year. */
+    /* How the date is written:
+     * - 'M': as month, week and weekday;
+     * - 'J': as a day of the year from 1, never counting February 29;
+     * - 'n': as a day of the year from 0, counting February 29. */
+    char kind;
     int month, week; /* week 5 is the last */
     int day;         /* the weekday, or the day of the year */
     int64_t seconds; /* after local midnight; may be negative or exceed a day */

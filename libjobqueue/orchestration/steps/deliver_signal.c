@@ -6,7 +6,8 @@
  * these keys atomically, on the condition that none of them exists:
  *
  * - the signal, under its name and the next number for that name;
- * - an "arrival" key, numbered across all names, which wakes a job that waits for several names;
+ * - an "arrival" key, numbered across all names. A job can wait for only one key, so it waits for
+ *   the next of these if any of several signals should wake it;
  * - the sender's idempotency token, if it has one, so that a repeated call stores nothing.
  *
  * If a concurrent sender has taken one of the numbers, it starts again.
@@ -46,9 +47,11 @@ int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
     return out->result < 0 ? fail_not_found(id, "does not exist") : 0;
 }
 
-/* Finds the number for the next signal of this name, and checks the bounds of unused signals. */
-static int number_signal(const jobq_attachments *stored, const char *name, size_t size,
-                         int64_t *number_out)
+/* Finds the number for the next signal of this name, which has `size` bytes. Returns 0, or
+ * JOBQ_ELIMIT if the signals that the handler has not consumed yet would be too many or too
+ * large. */
+static int choose_signal_number(const jobq_attachments *stored, const char *name, size_t size,
+                                int64_t *number_out)
 {
     size_t unused = 0, bytes = size;
 
@@ -83,7 +86,9 @@ static bool has_attachment(const jobq_attachments *stored, jobq_slice key)
     return false;
 }
 
-/* Returns JOBQ_EEXISTS, without an error message, if a concurrent sender has taken the number. */
+/* Writes the signal's keys, numbered according to the attachments in `job`. A `token` of 0 means
+ * none. Returns 0 or an error code. JOBQ_EEXISTS, which has no error message, means that a
+ * concurrent sender has taken a number, and that the caller must read the job again. */
 static int try_delivery(jobq__store *store, const jobq_attachments *job, const char *name,
                         jobq_step_value value, int64_t token, bool no_wait)
 {
@@ -92,6 +97,7 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
                                       .position = jobq__signal_count(job->items, job->item_count),
                                       .started_at_ms = job->now_ms,
                                       .value = value};
+    /* Only the existence of the last two keys matters. TOKEN is last so that it can be left out. */
     enum { SIGNAL, ARRIVAL, TOKEN, WRITE_COUNT };
     jobq__step_key key, arrival_key, token_key;
     jobq_kv writes[WRITE_COUNT] = {
@@ -110,10 +116,10 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
     int64_t number = 0;
     int rc;
 
-    if (token && has_attachment(job, writes[TOKEN].key))
+    if (token && has_attachment(job, writes[TOKEN].key)) /* an earlier call has delivered it */
         return 0;
     jobq__step_record_encode(&encoded, &record);
-    rc = encoded.failed ? jobq__error_nomem() : number_signal(job, name, encoded.n, &number);
+    rc = encoded.failed ? jobq__error_nomem() : choose_signal_number(job, name, encoded.n, &number);
     writes[SIGNAL] = (jobq_kv){jobq__step_key_make(&key, JOBQ__KEY_SIGNAL, name, number),
                                jobq__slice(encoded.p, encoded.n)};
     if (rc >= 0)

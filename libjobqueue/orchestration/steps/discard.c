@@ -10,9 +10,13 @@
  *   idempotency key, or an external service would ignore the second call.
  * - jobq__discard_for_retry: the user retries the job from a given step, or from the beginning.
  *
- * Both only compute a list of writes. A "fence" is the number of a job's delivery. A failure whose
- * `failed_in_fence` precedes the retry is tried again instead of being replayed. record.h lists the
+ * Both only compute a list of writes, from the attachments in `undos->items`. record.h lists the
  * keys, and rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
+ *
+ * A "fence" is the number of a job's delivery. A failed step has that of its run in
+ * `failed_in_fence`, which makes a later retry run it again. If the handler has caught the failure,
+ * the field is 0, and the failure is replayed. Setting it again thus makes the step run again
+ * without deleting its record.
  */
 #include "orchestration/steps/discard.h"
 
@@ -25,8 +29,9 @@ typedef struct {
     bool is_out_of_memory;
 } write_list;
 
-/* No attachment needs more than two writes. */
-static bool allocate(write_list *list)
+/* Makes room for all writes: at most two per attachment, and the deletion of the undo request.
+ * Returns false if out of memory. */
+static bool allocate_writes(write_list *list)
 {
     const size_t size = (2 * list->undos->item_count + 1) * sizeof(jobq_kv);
 
@@ -53,7 +58,7 @@ static void add_write(write_list *list, char key_type, const jobq__stored_step *
     jobq__buf_free(value);
 }
 
-static void add_record(write_list *list, char key_type, const jobq__stored_step *step)
+static void add_record_write(write_list *list, char key_type, const jobq__stored_step *step)
 {
     jobq__buf encoded = {0};
 
@@ -61,7 +66,8 @@ static void add_record(write_list *list, char key_type, const jobq__stored_step 
     add_write(list, key_type, step, &encoded);
 }
 
-/* Gives an undone step a new idempotency key, and lets it have a pending undo again. */
+/* Gives an undone step a new idempotency key, by storing a new "generation", which is hashed into
+ * that key. Also deletes the record of the finished undo, so that the step can be undone again. */
 static void renew_idempotency_key(write_list *list, const jobq__stored_step *step,
                                   const jobq__step_record *undo)
 {
@@ -77,8 +83,10 @@ static void renew_idempotency_key(write_list *list, const jobq__stored_step *ste
     add_deletion(list, copy);
 }
 
-static bool read_other_record(const jobq__undos *undos, char key_type,
-                              const jobq__stored_step *step, jobq__step_record *out)
+/* Reads the step's undo or its discarded copy, depending on `key_type`. Returns false if that is
+ * missing or unreadable. */
+static bool read_related_record(const jobq__undos *undos, char key_type,
+                                const jobq__stored_step *step, jobq__step_record *out)
 {
     const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, key_type,
                                                          step->name, step->occurrence);
@@ -91,10 +99,11 @@ static char key_type_of(jobq_kv item)
     return *(const char *)item.key.p;
 }
 
-/* ---- beginning again ------------------------------------------------------------------------- */
+/* ---- after the job was undone ---------------------------------------------------------------- */
 
-/* Deletes the attachment if it is a step after the last commit. A step that has started child jobs
- * and has no undo is kept instead, because new child jobs would repeat their effects. */
+/* Deletes the attachment if it is a step after the last commit, or a copy that discard_step has
+ * kept. A step that has started child jobs (it has a flow_id) and has no undo is kept instead,
+ * because new child jobs would repeat their effects. */
 static void prepare_to_run_again(write_list *list, jobq_kv item)
 {
     const jobq__undos *undos = list->undos;
@@ -104,10 +113,11 @@ static void prepare_to_run_again(write_list *list, jobq_kv item)
 
     if (is_step && step.record.position <= undos->commit_position)
         return;
-    if (is_step && step.record.flow_id && !read_other_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
-        step.record.failed_in_fence = undos->last_fence; /* reopens even a caught failure */
+    if (is_step && step.record.flow_id &&
+        !read_related_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
+        step.record.failed_in_fence = undos->last_fence; /* retries even a caught failure */
         if (jobq__step_has_failed(&step.record))
-            add_record(list, JOBQ__KEY_STEP, &step);
+            add_record_write(list, JOBQ__KEY_STEP, &step);
     } else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED) {
         add_deletion(list, item.key);
     }
@@ -119,8 +129,9 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     write_list list = {.undos = undos, .arena = arena, .out = out};
     jobq__stored_step undo;
 
-    if (!allocate(&list))
+    if (!allocate_writes(&list))
         return jobq__error_nomem();
+    /* If no undo has run, all steps still have their effects, and are kept. */
     for (size_t i = 0; undos->done > 0 && i < undos->item_count; i++)
         prepare_to_run_again(&list, undos->items[i]);
     for (size_t i = 0; i < undos->item_count; i++)
@@ -137,7 +148,7 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
 static bool must_repeat(const jobq__step_record *step, const jobq__step_record *from)
 {
     if (step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE)
-        return false; /* nobody would send its signal again */
+        return false; /* it has received a signal, which nobody would send again */
     if (step->started_at_ms < from->ended_at_ms)
         return false; /* it ran before `from`, or concurrently with it */
     if (step->started_at_ms == from->started_at_ms)
@@ -149,7 +160,7 @@ static bool must_repeat(const jobq__step_record *step, const jobq__step_record *
 static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *step,
                              jobq__step_record *undo_out)
 {
-    return read_other_record(undos, JOBQ__KEY_UNDO, step, undo_out) &&
+    return read_related_record(undos, JOBQ__KEY_UNDO, step, undo_out) &&
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
@@ -158,12 +169,14 @@ static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *s
 {
     jobq__step_record copy;
 
-    return read_other_record(undos, JOBQ__KEY_DISCARDED, step, &copy) &&
+    return read_related_record(undos, JOBQ__KEY_DISCARDED, step, &copy) &&
            jobq__step_got_further(&copy, &step->record);
 }
 
-/* Deletes the record of a step. If the job has pending undos, a copy is kept under another key: to
- * reach those undos, the handler must be able to replay this step even if it never succeeds
+/* Deletes the record of a step, unless it is a commit. Returns 0 or JOBQ_EINVAL.
+ *
+ * If undos may still have to run, a copy is kept under JOBQ__KEY_DISCARDED. The handler reaches an
+ * undo by replaying the steps before it, so it needs this outcome even if the step never succeeds
  * again. */
 static int discard_step(write_list *list, const jobq__stored_step *step)
 {
@@ -171,7 +184,7 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
 
     if (step->record.kind == JOBQ_STEP_KIND_COMMIT)
         return 0;
-    if (step->record.flow_id && read_other_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
+    if (step->record.flow_id && read_related_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
         undo.state != JOBQ_STEP_DONE)
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
@@ -179,12 +192,13 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
     if (was_undone_alone(list->undos, step, &undo))
         renew_idempotency_key(list, step, &undo);
     if (list->undos->pending > 0 && !has_better_copy(list->undos, step))
-        add_record(list, JOBQ__KEY_DISCARDED, step);
+        add_record_write(list, JOBQ__KEY_DISCARDED, step);
     add_deletion(list, step->key);
     return 0;
 }
 
-/* A step that has neither succeeded nor been undone keeps its checkpoint or child jobs. */
+/* Makes the step at which the retry starts run again. A sleep, or a step that has succeeded or was
+ * undone, starts afresh. Any other keeps its record, and so its checkpoint or child jobs. */
 static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
 {
     jobq__step_record undo;
@@ -194,7 +208,7 @@ static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
         return discard_step(list, &step);
     if (jobq__step_has_failed(&step.record))
         step.record.failed_in_fence = fence;
-    add_record(list, JOBQ__KEY_STEP, &step);
+    add_record_write(list, JOBQ__KEY_STEP, &step);
     return 0;
 }
 
@@ -211,9 +225,10 @@ int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *f
 {
     write_list list = {.undos = undos, .arena = arena, .out = out};
     jobq__stored_step step;
-    int rc = allocate(&list) ? 0 : jobq__error_nomem();
+    int rc = allocate_writes(&list) ? 0 : jobq__error_nomem();
 
-    /* Nothing has caught this failure, so the later steps are those of other branches. */
+    /* A step with an uncaught failure runs again anyway. The handler never got past it, so any
+     * later steps belong to concurrent branches, and are kept. */
     if (from && from->record.state != JOBQ_STEP_DONE && from->record.failed_in_fence)
         return rc;
 
@@ -225,7 +240,8 @@ int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *f
             add_deletion(&list, undos->items[i].key);
         }
     }
-    if (rc == 0 && from) /* it comes last, so that the retry can be repeated after an error */
+    /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
+    if (rc == 0 && from)
         rc = repeat_step(&list, *from, fence);
     return list.is_out_of_memory ? jobq__error_nomem() : rc;
 }

@@ -88,6 +88,7 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
     encode_value(out, record->value);
     jobq__encode_text(out, record->error_class);
     jobq__encode_text(out, record->error_message);
+    /* Only a wait has `signals`, and it never has a `flow_id`, so they share one stored field. */
     jobq__encode_text(out, record->kind == JOBQ_STEP_KIND_WAIT ? record->signals : record->flow_id);
     jobq__encode_bytes(out, record->children);
     jobq__encode_int(out, record->failed_in_fence);
@@ -116,6 +117,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     const uint8_t state = jobq__decode_byte(&in);
 
     *out = (jobq__step_record){0};
+    /* These are the highest values that are ever stored. */
     if (kind > JOBQ_STEP_KIND_UNDO || state > JOBQ_STEP_SUSPENDED)
         return false;
 
@@ -181,19 +183,25 @@ bool jobq__step_has_failed(const jobq__step_record *record)
 
 bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms)
 {
-    if (record->kind == JOBQ_STEP_KIND_SLEEP)
+    if (record->kind == JOBQ_STEP_KIND_SLEEP) /* the end of a sleep is never written */
         return record->due_at_ms > 0 && now_ms >= record->due_at_ms;
     return record->state == JOBQ_STEP_DONE || jobq__step_has_failed(record);
 }
 
+/* Compares the records of one step from before and after a retry. The earlier one is the better one
+ * to replay if only it has succeeded, or if the later one has no outcome yet. */
 bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later)
 {
     return later->state != JOBQ_STEP_DONE &&
            (earlier->state == JOBQ_STEP_DONE || !jobq__step_has_failed(later));
 }
 
-/* A name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept no longer
- * key, or no other format. Running jobs depend on this formula. */
+/* Derives the key that a step passes to external services, which is the same in every run.
+ * `occurrence` tells apart steps of the same name, and `generation` changes the key after the step
+ * was compensated.
+ *
+ * The key is a name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept
+ * only UUIDs or short keys. Do not change the formula: unfinished jobs would get new keys. */
 void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const char *name,
                                 int64_t occurrence, jobq_slice generation,
                                 char out[JOBQ_STEP_KEY_SIZE])
@@ -220,6 +228,7 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
 
 jobq_step jobq__step_of_record(const jobq__step_record *record)
 {
+    /* For a function that threw, the public `value` is the exception's code. */
     const bool threw = record->state == JOBQ_STEP_FAILED && record->failures > 0;
 
     return (jobq_step){.state = record->state,

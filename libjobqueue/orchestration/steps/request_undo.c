@@ -3,16 +3,19 @@
  * Decides when a job must be undone instead of simply ending.
  *
  * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
- * "pending" from the step's start until it has succeeded, or the handler commits its steps or
- * completes. Only a worker can run undos, so this module stores an undo request among the job's
- * attachments (key-value pairs that are stored with the job) and makes the job run again. That
- * happens in two places:
+ * "pending" from the step's start until the undo has succeeded, the job completes, or the handler
+ * declares its steps final. Only a worker can run undos, so this module stores an undo request
+ * among the job's attachments (key-value pairs that are stored with the job) and makes the job run
+ * again. That happens in two places:
  *
  * - When the job is cancelled. It is then stopped if it is running, woken if it is delayed, and
  *   retried if it is dead.
  * - When a worker is about to store a final outcome (the "disposition"). If the handler gave up or
  *   was cancelled, the outcome becomes a retry. Otherwise the job is kept as dead, so that the user
  *   can retry or cancel it.
+ *
+ * A handler "gives up" if it fails the job itself, or does not catch the failure of a step. A
+ * `hard` cancellation interrupts a running handler instead of only setting a flag.
  */
 #include "orchestration/steps/request_undo.h"
 
@@ -33,7 +36,8 @@ static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_r
                                  .count = 1,        .fences = &job->fence, .results = &result};
     const int rc = jobq__store_update_jobs(store, &update);
 
-    if (rc < 0 || result == 0 || result == JOBQ_ENOTFOUND) /* someone else has retried it */
+    /* JOBQ_ENOTFOUND means that someone else has retried the job, which is as good. */
+    if (rc < 0 || result == 0 || result == JOBQ_ENOTFOUND)
         return rc;
     return jobq__error_set(
         JOBQ_EINVAL, "cannot undo job \"%.*s\": %s", (int)job->id.n, (const char *)job->id.p,
@@ -42,10 +46,10 @@ static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_r
             : "its retention (keep_dead) has expired");
 }
 
-/* Makes a delayed job ready. A job that is suspended at a step wakes when the attachment that it
- * awaits is written or deleted. `only_new` keeps that deletion from removing a signal that has just
- * arrived. */
-static int end_delay(jobq__store *store, const jobq_record *job, jobq_attachments call)
+/* Makes a delayed job ready. A job that is suspended at a step awaits an attachment, and wakes at
+ * any write of that key, even a deletion. This function therefore deletes the key, which does not
+ * exist yet. If it has just been written, `only_new` leaves it alone. */
+static int wake_delayed_job(jobq__store *store, const jobq_record *job, jobq_attachments call)
 {
     const jobq_kv awaited = {.key = job->awaited};
     jobq_update_params update = {JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1,
@@ -59,15 +63,16 @@ static int end_delay(jobq__store *store, const jobq_record *job, jobq_attachment
     return jobq__store_attachments(store, &call);
 }
 
-/* A run that begins from now on reads the stored request. One that has begun is stopped like any
- * cancelled job. */
-static int make_job_notice(jobq__store *store, const jobq_attachments *call, bool hard)
+/* Brings about a new run of the job, which will read the stored undo request. A running job is
+ * stopped like any cancelled job, and a delayed one is woken. Returns a negative error code on
+ * failure. */
+static int stop_or_wake_job(jobq__store *store, const jobq_attachments *call, bool hard)
 {
     jobq_cancel_params stop = {.id = call->id, .hard = hard, .only_reserved = true};
     const jobq_record *job;
     int rc = jobq__store_cancel(store, &stop);
 
-    if (rc < 0 || stop.result == JOBQ_EEXISTS)
+    if (rc < 0 || stop.result == JOBQ_EEXISTS) /* EEXISTS: it is running, and was asked to stop */
         return rc;
     rc = jobq__store_find(store, call->queue, call->id, call->out);
     job = call->out->first;
@@ -75,11 +80,13 @@ static int make_job_notice(jobq__store *store, const jobq_attachments *call, boo
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     if (job->state == JOBQ_DEAD) /* it has just died */
         return jobq__cancel_by_undoing(store, job, hard, call->no_wait);
-    return job->state == JOBQ_DELAYED ? end_delay(store, job, *call) : 0;
+    return job->state == JOBQ_DELAYED ? wake_delayed_job(store, job, *call) : 0;
 }
 
-static int request_cancellation(jobq__store *store, const jobq_record *job, jobq_attachments *call,
-                                bool hard)
+/* Stores an undo request with the reason "cancelled", and makes the job run. For a dead job, a dry
+ * run first checks that it can be retried. Returns JOBQ__UNDO_* or an error code. */
+static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job,
+                                     jobq_attachments *call, bool hard)
 {
     jobq__undo_request request = {.reason = JOBQ__REASON_CANCELLED, .fence = job->fence};
     int rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ true) : 0;
@@ -96,9 +103,10 @@ static int request_cancellation(jobq__store *store, const jobq_record *job, jobq
     if (job->state == JOBQ_DEAD)
         rc = retry_dead_job(store, job, /* dry_run */ false);
     else
-        rc = make_job_notice(store, call, hard);
+        rc = stop_or_wake_job(store, call, hard);
     if (rc < 0)
         return rc;
+    /* JOBQ_EEXISTS means that the job already had an undo request. */
     return call->result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
 }
 
@@ -114,7 +122,7 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
         if (undos.has_begun && job->state != JOBQ_DEAD)
             rc = JOBQ__UNDO_IN_PROGRESS;
         else
-            rc = request_cancellation(store, job, &call, hard);
+            rc = request_undo_as_cancelled(store, job, &call, hard);
     }
     jobq__batch_free(&batch);
     return rc;
@@ -134,6 +142,7 @@ int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
 
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
 {
+    /* This is the child's reason once its undos have succeeded, so it cannot be UNDO_FAILED. */
     const uint8_t reason =
         child->reason == JOBQ__REASON_UNDO_FAILED ? JOBQ__REASON_NOT_RETRYABLE : child->reason;
     const jobq__undo_request request = {reason, child->error, child->died_at_ms, child->fence};
@@ -155,6 +164,8 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
 
 /* ---- the end of a delivery ------------------------------------------------------------------- */
 
+/* Whether a job that is about to end with pending undos must run them now. A job `is_skipped` if
+ * its chain, batch or graph was cancelled. */
 static bool must_undo(const jobq__undos *undos, jobq__cause cause,
                       const jobq__disposition *disposition)
 {
@@ -162,7 +173,9 @@ static bool must_undo(const jobq__undos *undos, jobq__cause cause,
         return true;
     if (!undos->is_requested)
         return cause.gives_up;
-    /* The request came after the run had read its steps, or the job's expiry is in the way. */
+    /* The job already has an undo request. It needs another run only if this one did not try the
+     * undos: it executed ordinary steps because the request came too late, or the job had
+     * expired. */
     return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
 }
 
@@ -184,7 +197,8 @@ static int store_request(jobq__store *store, jobq_attachments *call,
     return rc;
 }
 
-/* The stored request replaces a cancel request, which would keep the job from running. */
+/* Stores the undo request, and turns the disposition into a retry with fresh counters. It also
+ * withdraws the job's ordinary cancel request, which would keep the next run from starting. */
 static int continue_with_undos(jobq__store *store, jobq_attachments *call,
                                const jobq__undo_review *review, jobq__disposition *disposition)
 {
@@ -201,15 +215,16 @@ static int continue_with_undos(jobq__store *store, jobq_attachments *call,
                                        .counters = disposition->counters,
                                        .begins_undos = true};
     jobq__retry_reset_counters(&disposition->counters);
-    disposition->counters.suspensions++;
+    disposition->counters.suspensions++; /* this run does not use up a try */
     return 0;
 }
 
-/* The job is kept without a time limit, because nothing else knows of its effects. */
+/* Turns the disposition into a dead job that never expires, because the job is the only record of
+ * the effects that have not been undone. */
 static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
                          jobq__disposition *disposition)
 {
-    if (disposition->reason == JOBQ__REASON_NONE) {
+    if (disposition->reason == JOBQ__REASON_NONE) { /* the handler has returned normally */
         jobq__undos_explain_return(undos, review->message, sizeof(review->message));
         disposition->reason = JOBQ__REASON_NOT_RETRYABLE;
     }
@@ -223,8 +238,8 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
 
 /* Changes the reason to "cancelled" if a cancel request has arrived that the worker has not seen.
  * The store would otherwise end the job as cancelled without its undos having run. */
-static int notice_cancellation(jobq__store *store, const jobq__undo_review *review,
-                               jobq__disposition *disposition)
+static int apply_late_cancellation(jobq__store *store, const jobq__undo_review *review,
+                                   jobq__disposition *disposition)
 {
     jobq_batch found = {0};
     const int rc = jobq__store_find(store, review->queue, review->id, &found);
@@ -247,11 +262,12 @@ int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                              .read = true,
                              .out = &batch};
     int rc = jobq__store_attachments(store, &call);
-    /* After a lost lease there are no items, and the store will reject the settlement. */
+    /* After a lost lease there are no items, and the store will reject the disposition. */
     const jobq__undos undos = jobq__undos_of(call.items, rc < 0 ? 0 : call.item_count);
 
+    /* A late cancellation changes the disposition, so must_undo is asked again afterwards. */
     if (undos.pending > 0 && !must_undo(&undos, review->cause, disposition))
-        rc = notice_cancellation(store, review, disposition);
+        rc = apply_late_cancellation(store, review, disposition);
     if (undos.pending > 0 && must_undo(&undos, review->cause, disposition))
         rc = continue_with_undos(store, &call, review, disposition);
     else if (undos.pending > 0 && rc == 0)

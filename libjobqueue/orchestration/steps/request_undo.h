@@ -4,8 +4,9 @@
  * worker is about to store its final outcome (the "disposition").
  *
  * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
- * "pending" from the step's start until it has succeeded, or the handler commits its steps or
- * completes. See doc/internals/steps.md.
+ * "pending" from the step's start until the undo has succeeded, the job completes, or the handler
+ * declares its steps final. Steps are stored in the job's attachments (key-value pairs). See
+ * doc/internals/steps.md.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 #define JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
@@ -14,15 +15,17 @@
 #include "driver/driver.h"
 
 enum { JOBQ__UNDO_NOT_NEEDED, JOBQ__UNDO_REQUESTED, JOBQ__UNDO_IN_PROGRESS };
-/* Cancels a waiting, reserved or dead job if it has pending undos, by making a worker run them.
- * `no_wait` is as in jobq_attachments. Returns JOBQ__UNDO_* or an error code. */
+/* Cancels a waiting, running or dead job if it has pending undos, by making a worker run them.
+ * `hard` interrupts a running handler. With `no_wait`, a locked job gives JOBQ_EBUSY. Returns
+ * JOBQ__UNDO_* or an error code. After NOT_NEEDED, the job has not been cancelled. */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait);
 
-/* The same for a dead child job whose parent is being undone. It keeps its reason and error,
- * because a retry of the parent would not continue a cancelled one. */
+/* The same for a dead child job whose parent is being undone. The child keeps its reason and error
+ * instead of becoming "cancelled", because a retry of the parent leaves cancelled children dead. */
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child);
-/* Undoes a job that the store has made dead as cancelled although it has pending undos. Call it
- * after a write that may have raced with a step or a cancel request. Returns 0 or an error code. */
+/* Repairs a race: a job can be cancelled in the ordinary way just as it gets a pending undo. If the
+ * job is dead as cancelled and has such undos, this makes a worker run them. Returns 0 or an error
+ * code. */
 int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id);
 
 enum { JOBQ__UNDO_MESSAGE_SIZE = 512 };
@@ -31,17 +34,18 @@ enum { JOBQ__UNDO_MESSAGE_SIZE = 512 };
 typedef struct {
     jobq_slice queue, id, worker;
     jobq_lease_token token;
-    int64_t fence;
-    jobq__cause cause;
-    jobq_slice error; /* encoded; may be empty */
-    bool class_only;  /* store only the class of that error */
-    bool no_wait;     /* as in jobq_attachments */
+    int64_t fence;     /* the number of this delivery */
+    jobq__cause cause; /* how the run has ended */
+    jobq_slice error;  /* encoded; may be empty */
+    bool class_only;   /* store only the class of that error */
+    bool no_wait;      /* fail with JOBQ_EBUSY if the job is locked */
     /* Output: if the handler has returned but the job must fail, its error; otherwise empty. */
     char message[JOBQ__UNDO_MESSAGE_SIZE];
 } jobq__undo_review;
 
-/* Whether the disposition may end a job that has pending undos. `has_attachments` need not cover a
- * run that reports its steps in `cause`. */
+/* Whether jobq__undos_review must be called, because the job may be ending with pending undos. A
+ * run that has begun a step and succeeds needs no undo. One that succeeds without reaching any step
+ * may have left those of an earlier run behind. `has_attachments` may date from before the run. */
 static inline bool jobq__undos_need_review(const jobq__disposition *disposition, jobq__cause cause,
                                            bool has_attachments)
 {
@@ -50,9 +54,9 @@ static inline bool jobq__undos_need_review(const jobq__disposition *disposition,
     return has_attachments && (disposition->op == JOBQ_OP_DEAD || disposition->op == JOBQ_OP_DONE);
 }
 
-/* Changes the disposition of a job with pending undos: it continues with them if it has given up or
- * was cancelled, and otherwise stays as a dead job. Returns 0, or a store error, after which the
- * job must not be settled. It can be repeated. */
+/* Changes the disposition of a job with pending undos. If the handler has given up or was
+ * cancelled, the job is retried to run them. Otherwise it is kept as a dead job. Returns 0, or a
+ * store error, after which the disposition must not be stored. The call can be repeated. */
 int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                        jobq__disposition *disposition);
 

@@ -15,6 +15,10 @@
  * A "fence" is a number that increases with each delivery of the job. A failed step records the
  * fence of its run. If the dead job is retried later, that step runs again. If the handler instead
  * catches the failure and goes on to a new step, the fence is cleared and the failure is final.
+ *
+ * An undo is "pending" while it may still have to run. A job is "suspended" when its run must end
+ * so that it can wait in the queue: for a time, or until the "awaited" attachment is written. That
+ * can be a "signal", a named value that is sent to the job.
  */
 #include "orchestration/steps/store.h"
 
@@ -28,16 +32,17 @@
 #include "util/hash.h"
 
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
-enum { RESERVE_BYTES = 65536 };       /* beyond the size limit; see check_size */
+enum { RESERVE_BYTES = 65536 }; /* beyond the size limit; see check_size */
+/* Steps are ordered across runs by their position: fence * this + the step's number in its run. */
 enum { POSITIONS_PER_RUN = 1 << 20 }; /* a step's position is fence * this + its handle */
-enum { LATE_UNDO_TRIES = 3 };         /* for an undo whose job is limited only by retry_until */
+enum { LATE_UNDO_TRIES = 3 };         /* see jobq__steps_policy */
 
-/* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
- * attachment has. */
+/* The cache has two kinds of entries: attachments, and counters for each name of a step or signal.
+ * The key of the latter is the name with its NUL, which is never the key of an attachment. */
 typedef struct {
     jobq_slice key, value;
     size_t stored_size; /* differs from value.n after a checkpoint, which is not cached */
-    int64_t occurrences, used_signals;
+    int64_t occurrences, used_signals; /* of a name: the steps begun, and the signals consumed */
 } cache_entry;
 
 struct jobq__steps {
@@ -49,13 +54,13 @@ struct jobq__steps {
     jobq__begun_step *running;         /* the steps whose functions are running */
     jobq_counters initial_counters;    /* the job's, before this run made progress */
     bool has_ended_step;               /* this run has stored the end of a step, or a wait */
-    bool may_have_unreached;           /* see jobq__steps_find_unreached */
-    int64_t job_timeout_ms;            /* job->policy has the timeout of the running step */
+    bool may_have_unreached_undo;      /* false lets jobq__steps_find_unreached skip its search */
+    int64_t job_timeout_ms;            /* saved, because a step overrides the one in job->policy */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t signal_count;              /* used or not, at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
     int64_t last_call_ms;              /* how long that call took; 0 in a memory store */
-    jobq__step_key awaited;            /* by the last write; empty if none */
+    jobq__step_key awaited;            /* the key that the last write awaited; empty if none */
 };
 
 /* ---- the cache ------------------------------------------------------------------------------- */
@@ -110,6 +115,7 @@ static cache_entry *find_or_add_entry(jobq__arena *arena, struct jobq__steps *st
     return item;
 }
 
+/* Sets an attachment's size, and updates the totals to which the job's limits apply. */
 static void set_stored_size(struct jobq__steps *steps, cache_entry *item, size_t size)
 {
     const char key_type = *(const char *)item->key.p;
@@ -167,6 +173,7 @@ int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out
     }
 }
 
+/* Each signal also writes a numbered "arrival" key, so that a job can await one of any name. */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out)
 {
     jobq__step_key_make(out, JOBQ__KEY_ARRIVAL, "*", job->steps->signal_count);
@@ -177,7 +184,7 @@ jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
     return job && job->steps && handle < job->steps->begun_count ? job->steps->begun[handle] : NULL;
 }
 
-/* Rounds down, so that the estimate is never ahead of the store. */
+/* Estimates the store's clock. Rounds down, so that the estimate is never ahead of it. */
 int64_t jobq__steps_now(const jobq_job *job)
 {
     return job->steps->now_ms + (jobq__clock_mono_us() - job->steps->now_mono_us) / 1000;
@@ -198,10 +205,12 @@ int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *na
 
 /* ---- store calls ----------------------------------------------------------------------------- */
 
-static void record_time(struct jobq__steps *steps, const jobq__store *store, int64_t now_ms,
-                        int64_t sent_us)
+/* Saves the store's time from a reply, and the call's duration, by which that time may be
+ * behind. */
+static void sync_clock(struct jobq__steps *steps, const jobq__store *store, int64_t now_ms,
+                       int64_t sent_us)
 {
-    /* A test that advances the clock by the duration of a sleep expects the sleep to end. */
+    /* A test clock has no lag: advancing it by exactly a sleep's duration must end the sleep. */
     const bool is_test_clock = jobq__store_driver(store)->advance_time != NULL;
 
     steps->now_ms = now_ms;
@@ -229,12 +238,13 @@ static int call_once(jobq_job *job, struct jobq__steps *steps, jobq_attachments 
     if (rc == 0 && call->result < 0)
         rc = jobq__job_lease_lost_error(job);
     if (rc == 0)
-        record_time(steps, access.store, call->now_ms, sent_us);
+        sync_clock(steps, access.store, call->now_ms, sent_us);
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
-/* Every call is idempotent. It is repeated for one lease period, because giving up means that a
- * function which has finished runs again. */
+/* Reads or writes attachments under the job's lease. Every call is idempotent, so temporary errors
+ * are retried. That goes on for a whole lease period, because giving up means that a function which
+ * has finished runs again. */
 static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
@@ -257,7 +267,7 @@ static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments
     return 0;
 }
 
-/* Caches the attachments that this run has not seen yet. */
+/* Caches the attachments that this run has not seen yet. Sets job->steps if it succeeds. */
 static int read_attachments(jobq_job *job, struct jobq__steps *steps)
 {
     jobq_attachments call = {.read = true};
@@ -269,8 +279,8 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
         if (!find_entry(steps, call.items[i].key) &&
             !cache_attachment(&job->arena, steps, call.items[i]))
             return jobq__error_nomem();
-    for (size_t i = 0; i < call.item_count && !steps->may_have_unreached; i++)
-        steps->may_have_unreached = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
+    for (size_t i = 0; i < call.item_count && !steps->may_have_unreached_undo; i++)
+        steps->may_have_unreached_undo = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
     steps->signal_count = jobq__signal_count(call.items, call.item_count);
     job->steps = steps;
     return 0;
@@ -292,6 +302,8 @@ int jobq__steps_read_signals(jobq_job *job)
     return read_attachments(job, job->steps);
 }
 
+/* Returns JOBQ_ELIMIT if the job's steps would be too large once the step's record has `size`
+ * bytes, and otherwise 0. The attachment that write->other replaces no longer counts. */
 static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,
                       const jobq__step_write *write)
 {
@@ -313,6 +325,7 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
+/* Adds the step to steps->failed if it has a failure that is not final yet. */
 static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
     if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
@@ -321,6 +334,7 @@ static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
     }
 }
 
+/* Returns how many runs count towards the job's limits on tries, crashes and releases. */
 static int64_t counted_runs(const jobq_counters *counters)
 {
     return counters->failures + counters->crashes + counters->releases;
@@ -347,8 +361,8 @@ static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state 
     return true;
 }
 
-/* Records which run has last made progress, for jobq__steps_correct_counters. Encodes the fence as
- * jobq__encode_int does. */
+/* Returns the attachment that says that this run has made progress, for
+ * jobq__steps_correct_counters. Its value is the big-endian fence, in the caller's buffer. */
 static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENCE_SIZE])
 {
     for (int i = 0; i < FENCE_SIZE; i++)
@@ -356,6 +370,8 @@ static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENC
     return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY), jobq__slice(fence, FENCE_SIZE)};
 }
 
+/* Updates the cache after send_write, which puts the step's record first in call->writes. Also sets
+ * write->awaited_value. */
 static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                        const jobq_attachments *call)
 {
@@ -377,6 +393,8 @@ static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *
     return 0;
 }
 
+/* Stores `write` atomically, and updates the cache. `encoded` is its record. `undo` is a further
+ * attachment to store, unless its key is NULL. */
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                       jobq_slice encoded, jobq_kv undo)
 {
@@ -396,7 +414,8 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     if (is_progress && counted_runs(&job->counters) > 0)
         writes[call.write_count++] = progress_attachment(job, fence);
 
-    /* A concurrent step that ends after the suspension must not end the wait. */
+    /* Each write replaces the job's awaited key. If a concurrent step ends after the job was
+     * suspended, its write must therefore repeat that key. */
     if (job->suspended && steps->awaited.n > 0)
         call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
     rc = call_store(job, steps, &call);
@@ -412,7 +431,7 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return cache_write(job, step, write, &call);
 }
 
-/* Adds the record of an undo that has not started to the write. */
+/* Like send_write, but also stores an empty record for the step's undo, which makes it pending. */
 static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                                 jobq_slice encoded)
 {
@@ -428,7 +447,7 @@ static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__ste
     rc = value.failed ? jobq__error_nomem() : send_write(job, step, write, encoded, undo);
     if (rc == 0 && !cache_attachment(&job->arena, job->steps, undo))
         rc = jobq__error_nomem();
-    step->lacks_undo = rc < 0;
+    step->must_store_undo = rc < 0;
     jobq__buf_free(&value);
     return rc;
 }
@@ -444,13 +463,14 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         if (!write->is_repetition)
             record.failed_in_fence =
                 jobq__step_has_failed(&record) || record.failures ? job->fence : 0;
-        if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2) /* leave the room to results */
+        /* Once half of the space is used, stack traces are dropped to leave room for results. */
+        if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2)
             record.error_trace = NULL;
         jobq__step_record_encode(&encoded, &record);
         rc = encoded.failed ? jobq__error_nomem() : check_size(job, step, encoded.n, write);
     }
 
-    if (rc == 0 && step->lacks_undo)
+    if (rc == 0 && step->must_store_undo)
         rc = send_write_with_undo(job, step, write, jobq__slice(encoded.p, encoded.n));
     else if (rc == 0)
         rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n), (jobq_kv){0});
@@ -483,7 +503,9 @@ static bool is_started_function(jobq_kv item)
            jobq__step_record_decode(item.value, &record) && record.is_started;
 }
 
-/* Each delivery since the one that made progress has added at most 1 to the counters. */
+/* Progress resets a job's counters only in memory until the run ends, so the reset is lost if the
+ * worker dies. This function makes up for it. Each run adds at most 1 to the counters, so their sum
+ * is capped at the number of runs since the last progress. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters)
 {
@@ -493,6 +515,7 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
     int64_t runs = INT64_MAX;
     bool in_step = false;
 
+    /* `was_rescued` means that the job's last worker died. Otherwise one crash needs no change. */
     if (counters->crashes == 0 || (counted_runs(counters) == 1 && !job->was_rescued))
         return;
     batch = (jobq_batch){0};
@@ -514,6 +537,7 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
         *counts[i] = jobq__min(*counts[i], runs);
         runs -= *counts[i];
     }
+    /* A crash inside a step's function uses a try of that step instead of one of the job. */
     if (in_step && job->was_rescued && counters->crashes > 0) {
         counters->crashes--;
         jobq__retry_count_interrupted_step(counters);
@@ -529,7 +553,9 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, b
 
     policy.timeout_ms = job->steps->job_timeout_ms;
     jobq__policy_apply_step(&policy, options);
-    if (is_undo && policy.retry_until_at_ms) { /* that deadline may be why the job gave up */
+    /* An undo ignores retry_until, since that deadline may be why the job gave up. If the tries are
+     * unlimited (0), it needs another limit instead. */
+    if (is_undo && policy.retry_until_at_ms) {
         policy.retry_until_at_ms = 0;
         if (policy.tries == 0)
             policy.tries = LATE_UNDO_TRIES;
@@ -546,7 +572,7 @@ static jobq_running_step first_unstored(const jobq__begun_step *running)
     return (jobq_running_step){0};
 }
 
-/* A timeout of 0 is unlimited. Returns NULL if no step is running. */
+/* Returns the running step with the shortest timeout (0 is unlimited), or NULL if none runs. */
 static const jobq__begun_step *find_shortest_timeout(const jobq__begun_step *running)
 {
     const jobq__begun_step *shortest = running;
@@ -578,8 +604,10 @@ void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_runn
     jobq_job_reset_timeout(job);
 }
 
-/* The start of a first try is usually not stored. The interrupted run can then only have been in a
- * step that this run reaches without ending another one. */
+/* Whether an earlier run may have ended inside this step's function. A crash or a "stall" (a run
+ * that was cut short without using a try) shows that a run was interrupted, but not where. To save
+ * a write, the start of a step's first try is usually not stored. A step without a record is then
+ * suspected only if this run has not ended another step, since the earlier run got no further. */
 bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step)
 {
     const jobq_counters *counters = &job->steps->initial_counters;
@@ -618,7 +646,7 @@ static int needs_undo(jobq_job *job, const jobq__begun_step *step)
 /* Makes a failure final, because the handler has caught it and continued. The code that follows may
  * rely on the failure, so a retry of the job must not repeat the step. That code also assumes that
  * the step had no effect, so if it has an undo, the job is suspended to run that first. */
-static int mark_handled(jobq_job *job, jobq__begun_step *step)
+static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_write write = {.record = &step->record, .is_repetition = true};
     int rc, must_undo;
@@ -636,7 +664,9 @@ static int mark_handled(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
-static int mark_failures_handled(jobq_job *job)
+/* Makes the run's failures final, because the handler has gone on to a new step. With concurrent
+ * steps, the new one may be in another branch, so only failures known to be caught are affected. */
+static int finalize_caught_failures(jobq_job *job)
 {
     jobq__begun_step **link = &job->steps->failed;
     int rc = 0;
@@ -646,7 +676,7 @@ static int mark_failures_handled(jobq_job *job)
             link = &(*link)->next_failed;
             continue;
         }
-        rc = mark_handled(job, *link);
+        rc = finalize_caught_failure(job, *link);
         if (rc == 0)
             *link = (*link)->next_failed;
     }
@@ -663,7 +693,7 @@ int jobq__steps_undo_caught_failures(jobq_job *job)
         if (must_undo < 0)
             return must_undo;
         if (must_undo)
-            rc = mark_handled(job, step);
+            rc = finalize_caught_failure(job, step);
     }
     return rc;
 }
@@ -675,6 +705,7 @@ static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 
     if (!record->failed_in_fence || record->failed_in_fence > jobq__job_retry_fence(job))
         return;
+    /* A wait that has timed out starts afresh, like a new step. */
     step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
     record->state = JOBQ_STEP_RUNNING;
     record->started_at_ms = jobq__steps_now(job);
@@ -691,6 +722,7 @@ void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
 
 bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 {
+    /* A job whose lease is lost also counts as cancelled, but that is no reason to suspend it. */
     if (!job->suspended && !jobq_job_is_stopping(job) &&
         (!jobq_job_is_cancelled(job) || jobq_job_is_lost(job)))
         return false;
@@ -700,7 +732,7 @@ bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 
 /* ---- beginning a step ------------------------------------------------------------------------ */
 
-/* Returns NULL if out of memory. */
+/* Adds the next occurrence of `name` to the steps of this run. Returns NULL if out of memory. */
 static jobq__begun_step *add_begun(jobq_job *job, const char *name)
 {
     struct jobq__steps *steps = job->steps;
@@ -734,7 +766,8 @@ static jobq__begun_step *add_begun(jobq_job *job, const char *name)
     return step;
 }
 
-static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
+/* Sets step->record from the cache, or to a new RUNNING record. Returns 0 or an error code. */
+static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
 {
     const jobq_slice stored = jobq__steps_get(job, step->key);
 
@@ -764,15 +797,17 @@ static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_ki
                                jobq_step_kind_name(kind));
 }
 
-/* Returns 1 if the undo must run now, because the step's failure was caught, 0 or an error code. */
-static int add_undo(jobq_job *job, jobq__begun_step *step)
+/* Notes that the step has an undo, whose record is stored with the step's next write. Returns 1 if
+ * the undo must run now because the step's failure was caught, 0 if not, or an error code. */
+static int register_undo(jobq_job *job, jobq__begun_step *step)
 {
     int rc = 0;
 
     step->has_undo = true;
-    step->lacks_undo = !step_attachment(job, JOBQ__KEY_UNDO, step).p;
-    /* A deployment has added the undo to a step that had already begun. */
-    if (step->lacks_undo && step->is_stored)
+    step->must_store_undo = !step_attachment(job, JOBQ__KEY_UNDO, step).p;
+    /* A deployment has added the undo to a step that was already stored. That step may never be
+     * written again, so an empty write stores the undo now. */
+    if (step->must_store_undo && step->is_stored)
         rc = jobq__steps_write(job, step, &(jobq__step_write){0});
     if (rc < 0)
         return rc;
@@ -787,15 +822,15 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
 
     if (!step)
         return jobq__error_nomem();
-    rc = read_record(job, step, kind);
+    rc = load_or_init_record(job, step, kind);
     if (rc == 0 && !step->is_stored)
-        rc = mark_failures_handled(job);
+        rc = finalize_caught_failures(job);
     if (rc < 0)
         return rc;
 
     reopen_if_retried(job, step);
     track_failure(job->steps, step);
-    must_undo = has_undo ? add_undo(job, step) : 0;
+    must_undo = has_undo ? register_undo(job, step) : 0;
     if (must_undo < 0)
         return must_undo;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
@@ -823,10 +858,12 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
 
     if (!step)
         return jobq__error_nomem();
-    rc = read_record(job, step, kind);
+    rc = load_or_init_record(job, step, kind);
     if (rc < 0)
         return rc;
 
+    /* A manual retry may have discarded the step's outcome and kept a copy (discard.c). The handler
+     * needs that outcome to get past this step to the undos of later ones. */
     discarded = step_attachment(job, JOBQ__KEY_DISCARDED, step);
     if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
         jobq__step_got_further(&earlier, &step->record)) {
@@ -846,11 +883,11 @@ int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
     if (!step->key.p)
         return jobq__error_nomem();
 
-    rc = read_record(job, step, JOBQ_STEP_KIND_UNDO);
+    rc = load_or_init_record(job, step, JOBQ_STEP_KIND_UNDO);
     if (rc < 0)
         return rc;
     reopen_if_retried(job, step);
-    step->record.is_for_caught_failure = !job->undo_run;
+    step->record.is_for_caught_failure = !job->undo_run; /* the whole job is not being undone */
     if (step->record.started_at_ms == 0)
         step->record.started_at_ms = jobq__steps_now(job);
     return 0;
@@ -875,7 +912,7 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 {
     jobq__undos undos = {0};
     jobq__stored_step undo;
-    const int rc = job->steps->may_have_unreached ? jobq__steps_undos(job, &undos) : 0;
+    const int rc = job->steps->may_have_unreached_undo ? jobq__steps_undos(job, &undos) : 0;
 
     *name_out = NULL;
     for (size_t i = 0; i < undos.item_count && !*name_out; i++) {
@@ -888,6 +925,6 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
         if (!counters || counters->occurrences <= undo.occurrence)
             *name_out = undo.name;
     }
-    job->steps->may_have_unreached = rc < 0 || *name_out;
+    job->steps->may_have_unreached_undo = rc < 0 || *name_out;
     return rc;
 }

@@ -4,9 +4,11 @@
  * that are stored with the job), and stores the request to do so.
  *
  * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
- * "pending" from the step's start until it has succeeded, or the handler commits its steps or
- * completes. Each record has a `position` that gives the order in which the steps started. A commit
- * covers all earlier positions, and undos run from the highest position to the lowest.
+ * "pending" from the step's start until the undo has succeeded, the job completes, or the handler
+ * "commits", which makes all earlier steps final. Each record has a `position` that gives the order
+ * in which the steps started. Undos run from the highest position to the lowest.
+ *
+ * A "fence" is a number that increases with each delivery of the job, and so identifies a run.
  */
 #include "orchestration/steps/undos.h"
 
@@ -16,7 +18,8 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* An unreadable request still means that the job must not continue. */
+/* Decodes the request to undo the job. An unreadable one gets a default reason, because its
+ * existence still means that the job must not continue. */
 static jobq__undo_request decode_request(jobq_slice stored)
 {
     jobq__decoder in = jobq__record_open(stored);
@@ -55,6 +58,7 @@ int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
     return rc;
 }
 
+/* Returns the position of the last commit, or -1 if there is none. */
 static int64_t find_commit_position(const jobq_kv *items, size_t count)
 {
     int64_t position = -1;
@@ -69,20 +73,23 @@ static int64_t find_commit_position(const jobq_kv *items, size_t count)
     return position;
 }
 
+/* An undo that has started must finish, even if a commit has followed its step. */
 bool jobq__undo_is_pending(const jobq__undos *undos, const jobq__step_record *undo)
 {
     return undo->state != JOBQ_STEP_DONE &&
            (undo->position > undos->commit_position || undo->started_at_ms > 0);
 }
 
-static void add_undo(jobq__undos *undos, jobq_kv item)
+/* Counts the stored undo `item` in `undos`. */
+static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
 {
     jobq__stored_step undo;
 
-    /* An unreadable undo comes first, so that the job reports it. */
+    /* An unreadable undo gets the highest position. It is then next, and the job reports it. */
     if (!jobq__stored_step_read(item, JOBQ__KEY_UNDO, &undo))
         undo.record = (jobq__step_record){.position = INT64_MAX};
     undos->has_unfinished |= undo.record.started_at_ms > 0 && undo.record.state != JOBQ_STEP_DONE;
+    /* Undoing one step whose failure the handler caught is not part of undoing the whole job. */
     if (!undo.record.is_for_caught_failure) {
         undos->has_begun |= undo.record.started_at_ms > 0;
         undos->done += undo.record.state == JOBQ_STEP_DONE;
@@ -107,9 +114,10 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
         int64_t number;
         const char key_type = jobq__step_key_parse(items[i].key, &name, &number);
 
+        /* A GENERATION key is what remains of an undo after the job has started afresh. */
         undos.has_records |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
         if (key_type == JOBQ__KEY_UNDO) {
-            add_undo(&undos, items[i]);
+            add_undo_to_summary(&undos, items[i]);
         } else if (jobq__slice_equal(items[i].key, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY))) {
             undos.is_requested = true;
             undos.request = decode_request(items[i].value);
@@ -130,6 +138,8 @@ int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *bat
     return rc;
 }
 
+/* After its last undo, the job still has to end as dead. Only a manual retry since then lets it
+ * start afresh. `retry_fence` is the fence of the last run before such a retry, or 0. */
 bool jobq__undos_are_in_progress(const jobq__undos *undos, int64_t retry_fence)
 {
     return undos->is_requested && (undos->pending > 0 || undos->last_fence > retry_fence);
