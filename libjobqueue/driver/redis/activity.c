@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
  * Writes, reads and trims the activity log, in which workers record what they have done, such as
- * metrics. Each operation is one script call. scripts/includes/activity.lua describes the entries
- * and their keys.
+ * metrics. Each operation is one script call; scripts/includes/activity.lua describes the keys.
+ *
+ * An entry is identified by its kind, queue, time and label. Its values (sums, peak and data) are
+ * opaque to the driver. Its weight is how much it counts towards the limit of a read or of the
+ * log's size, which is given in range->weight.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t count)
 {
-    enum { ARGS_PER_ENTRY = JOBQ_ACTIVITY_SUMS + 7 };
+    enum { ARGS_BESIDES_SUMS = 7, ARGS_PER_ENTRY = ARGS_BESIDES_SUMS + JOBQ_ACTIVITY_SUMS };
     rds_store *store = handle;
     rds_conn *conn = &store->conn;
     const int rc = jobq__redis_begin_operation(store);
@@ -32,9 +35,10 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* The scripts that read, pop and trim entries differ only in their last argument. */
-static void begin_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range,
-                               int64_t last_arg)
+/* Pipelines the script that reads, pops or trims a range. For a read, `last_arg` is the time at
+ * which the range ends. For the other two, it limits the number of entries to delete. */
+static void add_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range,
+                             int64_t last_arg)
 {
     jobq__redis_begin_script(store, id, NULL, 0, /* argc */ 5);
     jobq__redis_add_int(&store->conn, range->kind);
@@ -65,6 +69,7 @@ static jobq_activity *read_entry(const rds_reply *reply, const jobq_activity_ran
     return entry;
 }
 
+/* Runs the read or the pop script, and stores the entries of its reply in range->entries. */
 static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range,
                          int64_t last_arg)
 {
@@ -74,7 +79,7 @@ static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *ra
 
     if (rc < 0)
         return rc;
-    begin_range_script(handle, id, range, last_arg);
+    add_range_script(handle, id, range, last_arg);
     rc = jobq__redis_call(handle, &reply,
                           id == RDS_SCRIPT_READ_ACTIVITY ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     for (size_t i = 0; rc == 0 && i < reply->count; i++) {
@@ -91,11 +96,13 @@ int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
     return fetch_entries(handle, RDS_SCRIPT_READ_ACTIVITY, range, range->before_ms);
 }
 
+/* Deletes a queue's oldest entries and returns them. */
 int jobq__redis_pop_activity(void *handle, jobq_activity_range *range)
 {
     return fetch_entries(handle, RDS_SCRIPT_POP_ACTIVITY, range, JOBQ__ENTRIES_PER_POP);
 }
 
+/* Deletes entries that are too old or exceed the weight limit. */
 int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 {
     rds_store *store = handle;
@@ -103,6 +110,6 @@ int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
-    begin_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range, JOBQ__EXPIRED_PER_TRIM);
+    add_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range, JOBQ__EXPIRED_PER_TRIM);
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }

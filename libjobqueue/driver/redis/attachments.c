@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments: the keys and values that are stored with it, such as step
- * results and signals. scripts/attachments.lua describes the arguments and the reply.
+ * Changes and reads a job's attachments: keys and values that are stored with it, such as the
+ * results of its completed steps or signals that were sent to it. A job can await a key, which
+ * means that it sleeps until someone writes that key.
+ *
+ * The worker that runs the job passes its id and its lease token, and is rejected if it no longer
+ * holds the job. Other callers pass neither. scripts/attachments.lua lists the arguments.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -26,7 +30,7 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
         jobq__redis_add_consumer(store, params->worker);
     else
         jobq__redis_add_string(conn, "");
-    jobq__redis_add_int(conn, token->priority);
+    jobq__redis_add_int(conn, token->stream);
     jobq__redis_add_entry_id(conn, token->entry);
     jobq__redis_add_int(conn, token->deliveries);
     for (size_t i = 0; i < params->write_count; i++) {
@@ -42,7 +46,8 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
     }
 }
 
-/* The keys are sorted here, because Lua compares strings by the server's locale. */
+/* Copies the fields of the job's Redis hash to params->items. The keys are sorted here, because Lua
+ * compares strings by the server's locale. */
 static int read_items(const rds_reply *fields, jobq_attachments *params)
 {
     rds_iter iter = {fields, 0};
@@ -57,7 +62,7 @@ static int read_items(const rds_reply *fields, jobq_attachments *params)
         jobq_kv *item = &params->items[params->item_count];
 
         if (key.n == 0)
-            continue; /* this field holds the awaited key */
+            continue; /* not an attachment: the unnamed field says which key the job awaits */
         if (!jobq__batch_copy_slice(params->out, &item->key, key) ||
             !jobq__batch_copy_slice(params->out, &item->value, value))
             return jobq__error_nomem();
@@ -91,6 +96,8 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
     return reply->item[REPLY_ITEMS]->count > 0 ? read_items(reply->item[REPLY_ITEMS], params) : 0;
 }
 
+/* Returns an error only if the store fails. A rejection, such as a lost lease, is reported in
+ * params->result. */
 int jobq__redis_attachments(void *handle, jobq_attachments *params)
 {
     const rds_token token = jobq__redis_token_parts(params->token);
@@ -116,7 +123,7 @@ int jobq__redis_attachments(void *handle, jobq_attachments *params)
     if (params->result != 0 && params->result != JOBQ_EEXISTS)
         return 0;
     if (store->wait_replicas > 0)
-        rc =
-            jobq__redis_wait_for_replicas(store, params->queue, store->config->read_timeout_ms / 2);
+        rc = jobq__redis_wait_for_replicas(store, params->queue,
+                                           jobq__redis_replica_timeout_ms(store));
     return rc ? rc : jobq__redis_confirm_master(store);
 }

@@ -13,7 +13,8 @@ int jobq__redis_capacity(void *handle, jobq_capacity_params *params)
 
     if (rc < 0)
         return rc;
-    if (!params->read) /* a queue that has a capacity is listed even without jobs */
+    /* Setting a capacity also adds the queue to the list of queues, even if it has no jobs. */
+    if (!params->read)
         jobq__redis_register(store, params->queue, jobq__slice(NULL, 0));
     script_index = store->conn.commands;
     jobq__redis_begin_script(store, RDS_SCRIPT_CAPACITY, &params->queue, 1, /* argc */ 2);

@@ -27,6 +27,7 @@ int jobq__redis_change_queue(void *handle, jobq_queue_change *change)
     jobq__redis_add_int(&store->conn, change->dry_run);
     for (size_t i = 0; i < change->count; i++) {
         jobq__redis_add_slice(&store->conn, change->ids[i]);
+        /* The fence counts deliveries, so it shows whether the job has run since it was read. */
         jobq__redis_add_int(&store->conn, change->fences[i]);
         jobq__redis_add_int(&store->conn, change->available_at_ms[i]);
     }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes a store, and manages its connections and their handshake. "Master" means the
- * primary Redis server.
+ * Opens and closes a store, and manages its connections. Opening only validates the DSN; the first
+ * operation connects. "Master" means the primary Redis server.
+ *
+ * Every connection starts with a handshake, one pipeline that logs in and selects the database.
+ * Connections for ordinary commands set `check_server`, which also verifies the server's version
+ * and reads the schema version. Auxiliary connections, such as subscriptions, skip that.
  */
 #include "driver/redis/redis.h"
 
@@ -75,7 +79,7 @@ static bool has_tls_options(const jobq_driver_config *config)
     return config->ca || config->cert || config->key || (config->verify_explicit && config->verify);
 }
 
-static int check_scheme(const jobq_driver_config *config)
+static int validate_config(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
         return jobq__redis_config_error("the prefix must not be empty");
@@ -102,7 +106,7 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
     store->config = config;
     store->conn.fd = store->finished_reader.conn.fd = -1;
     jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
-    rc = store->base.failed ? jobq__error_nomem() : check_scheme(config);
+    rc = store->base.failed ? jobq__error_nomem() : validate_config(config);
     if (rc == 0 && uses_tls(config))
         rc = jobq__redis_tls_settings_new(config, &store->tls);
     if (rc == 0 && is_sentinel(config))
@@ -144,7 +148,7 @@ void jobq__redis_disconnect(rds_store *store)
     jobq__redis_close_conn(&store->conn);
     if (store->cluster)
         jobq__redis_cluster_disconnect(store);
-    store->direct.known = false;
+    store->direct.known = false; /* forget which stream last supplied jobs (exchange.c) */
 }
 
 bool jobq__redis_is_connected(const rds_store *store)
@@ -168,7 +172,8 @@ static int check_role(const rds_reply *reply)
 /* Positions of the handshake's replies, counted from the reply to SELECT. */
 enum { SELECT_REPLY, SETNAME_REPLY, INFO_REPLY, TIME_REPLY, SCHEMA_REPLY };
 
-/* A user without a password still authenticates, to avoid running as "default". */
+/* Pipelines AUTH if there are credentials. A user without a password still authenticates, to avoid
+ * running as "default". */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password)
 {
     if (!password.p && !user.n)
@@ -220,6 +225,7 @@ static int handshake_error(rds_store *store, const rds_reply *reply, bool is_log
                                   "%s (database %d)", cause.message, store->database);
 }
 
+/* Checks the replies to add_handshake(). AUTH and ROLE, if they were sent, come before SELECT. */
 static int read_handshake(rds_store *store, rds_reply **replies, size_t select_index,
                           bool check_server)
 {
@@ -242,6 +248,8 @@ static int read_handshake(rds_store *store, rds_reply **replies, size_t select_i
     return jobq__redis_check_server(store, replies[INFO_REPLY], replies[TIME_REPLY]);
 }
 
+/* Finds the server that has `key`, which matters only on a Cluster. For a Unix socket, the port is
+ * 0 and the host is the absolute path. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
 {
     const jobq_driver_config *config = store->config;
@@ -281,8 +289,8 @@ int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_han
 
     if (rc < 0)
         jobq__redis_close_conn(conn);
-    else if (handshake->check_server) /* only command connections check the server */
-        store->connection_count++;
+    else if (handshake->check_server)
+        store->connection_count++; /* tells the auxiliary connections to reconnect too */
     return jobq__redis_as_connect_error(rc);
 }
 
@@ -316,8 +324,8 @@ int64_t jobq__redis_connect_deadline(const rds_store *store)
     return jobq__clock_mono_ms() + (limit > 0 ? limit : CONNECT_TIMEOUT_MS);
 }
 
-/* Drops the connection if the sentinels report another master. A working connection is kept while
- * no sentinel is reachable. */
+/* Updates store->master from the sentinels if a check is due. Drops the connection if the sentinels
+ * report another master. A working connection is kept while no sentinel is reachable. */
 static int follow_sentinels(rds_store *store, int64_t deadline_ms)
 {
     const rds_address previous = store->master;
@@ -335,6 +343,8 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
     return 0;
 }
 
+/* Called after a write that must not be lost. Returns JOBQ_EUNKNOWN if the sentinels have replaced
+ * the master that acknowledged it. */
 int jobq__redis_confirm_master(rds_store *store)
 {
     if (!store->sentinel || store->conn.fd < 0)
@@ -347,6 +357,8 @@ int jobq__redis_confirm_master(rds_store *store)
                                   "the new master may not have the change");
 }
 
+/* Prepares for an operation: frees the previous one's memory and pipeline, and connects if
+ * needed. */
 int jobq__redis_ensure_connected(rds_store *store)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
@@ -355,7 +367,7 @@ int jobq__redis_ensure_connected(rds_store *store)
     jobq__arena_reset(&store->arena);
     if (store->cluster) {
         jobq__redis_reset_pipeline(&store->conn);
-        return jobq__redis_cluster_ready(store);
+        return jobq__redis_ensure_slot_table(store);
     }
     if (store->conn.fd >= 0 && jobq__redis_is_stale(&store->conn))
         jobq__redis_disconnect(store);

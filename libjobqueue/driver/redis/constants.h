@@ -2,6 +2,17 @@
  *
  * Constants that the driver's C code and its Lua scripts share. embed-lua.sh inserts their values
  * into the scripts.
+ *
+ * Ready and reserved jobs are entries of Redis streams. Terms:
+ *   group      names the concurrency or rate limits that a job is subject to
+ *   blocked    waiting for such a limit
+ *   admitted   allowed to run by those limits, as recorded in the job's admission flags
+ *   journal    a queue's log of job events, from which limits and flows (batches, chains) advance
+ *   metadata   the part of a job that changes between attempts, such as its counters
+ *   details    a job's last error, history and result
+ *   route      an entry that maps a job id to its queue
+ *   requeued   given back by a worker
+ *   rescued    ready again because its worker's lease expired
  */
 #ifndef JOBQ_DRIVER_REDIS_CONSTANTS_H
 #define JOBQ_DRIVER_REDIS_CONSTANTS_H
@@ -12,16 +23,16 @@ enum { RDS_BATCH = 1000 }; /* maximum number of jobs per script call */
 
 enum {
     RDS_PRIORITIES = JOBQ__TOP_PRIORITY + 1,
-    /* Each priority has a second stream, number priority + RDS_PRIORITIES, for admitted jobs: those
-     * that have waited for a limit and may now run. */
+    /* Each priority has a second stream, number priority + RDS_PRIORITIES, for admitted jobs. */
     RDS_STREAMS = 2 * RDS_PRIORITIES
 };
 
-/* The formats that scripts/includes/job.lua and metadata.lua describe. */
+/* The format version of an encoded job, and the sizes in bytes of its fixed part, its deduplication
+ * window and its metadata (job.lua and metadata.lua in scripts/includes). */
 enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 114 };
 
-/* The first byte of the metadata is the sum of RDS_META_HAS_DETAIL (if it applies), the cancel
- * request times RDS_META_CANCEL_UNIT, and the admission flags times RDS_META_ADMISSION_UNIT. */
+/* In the first byte of the metadata, bit 0 says that the job has details, bits 1 and 2 are its
+ * cancel request, and the rest are its admission flags. A UNIT is the lowest bit of its field. */
 enum { RDS_META_HAS_DETAIL = 1, RDS_META_CANCEL_UNIT = 2, RDS_META_ADMISSION_UNIT = 8 };
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
@@ -32,27 +43,28 @@ enum {
     RDS_BODY = 8,
     RDS_GROUP = 16,
     RDS_JOURNALED = 32, /* its end is reported in the queue's journal, as a flow requires */
-    RDS_JOB_FLAGS = 63, /* the flags above, which a lease token also has */
-    RDS_TRACKED = 64,
-    RDS_DEDUP = 128
+    RDS_JOB_FLAGS = 63, /* mask of the flags above, which are copied into a lease token */
+    RDS_TRACKED = 64,   /* its result is kept (the option `track`) */
+    RDS_DEDUP = 128     /* it has a deduplication window */
 };
 
 /* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in
  * smaller batches. */
 enum { RDS_LARGE_JOB_SIZE = 16384 };
 
-/* The form in which the scripts describe a job; see jobq_list_params. */
+/* How much of a job the listing scripts return: everything; no header, body, error or history; or
+ * everything except large values. */
 enum { RDS_FORM_WHOLE, RDS_FORM_KEYS_ONLY, RDS_FORM_WITHOUT_LARGE };
 
-/* The number of arguments of a push item (scripts/includes/push_item.lua), and its results. */
+/* The number of arguments per pushed job (scripts/includes/push_item.lua), and its results. */
 enum { RDS_ITEM_ARGS = 7 };
 enum {
     RDS_PUSH_STORED,
-    RDS_PUSH_CONFLICT,
-    RDS_PUSH_REPLACED,
+    RDS_PUSH_CONFLICT, /* another job has its unique key */
+    RDS_PUSH_REPLACED, /* it replaced that other job */
     RDS_PUSH_ID_EXISTS,
     RDS_PUSH_QUEUE_FULL,
-    RDS_PUSH_GUARD_FALSE
+    RDS_PUSH_GUARD_FALSE /* the application's condition for the push was false */
 };
 
 /* The flags argument of push.lua. Each applies to all jobs of the call or to none. */
@@ -61,7 +73,8 @@ enum { RDS_ALL_HAVE_GROUPS = 1, RDS_ALL_HAVE_CUSTOM_IDS = 2 };
 /* In place of a state, this makes list.lua list the jobs that wait for another try. */
 enum { RDS_LIST_RETRYING = -1 };
 
-/* Flags in the reply of reserve.lua, which explains the terms. */
+/* Flags in the reply of reserve.lua. A worker has a separate lease in each queue. The direct read
+ * is a plain XREADGROUP that the client may send after the script. */
 enum {
     RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
     RDS_EXHAUSTED = 2,         /* no ready jobs remain */
@@ -70,44 +83,46 @@ enum {
     RDS_JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
 };
 
-/* The operations of settle.lua. Each comment has the form "data: the job's new state". The first
- * part is missing if the operation has no data. */
+/* The operations with which settle.lua records the outcome of a reserved job. Each takes one data
+ * argument. "Changes" are a number (`operand`) and the job's new counters, error, history entry,
+ * result and group. */
 enum {
-    /* id: done, and the job has only a stream entry and an index entry */
+    /* Deletes a done job that has only a stream entry and an index entry. Data: its id. */
     RDS_OP_DELETE_PLAIN,
-    /* id: done, and it may also have a route and details */
+    /* Deletes a done job that may also have a route and details. Data: its id. */
     RDS_OP_DELETE_WITH_DETAIL,
-    /* done, and it may also have a unique key or rescue counters */
+    /* Deletes a done job that may also have a unique key, or was rescued. No data. */
     RDS_OP_DELETE_WITH_KEY,
-    /* optional '=' and result: done, and the job has a group or is journaled */
+    /* Deletes a done job that has a group or RDS_JOURNALED. Data: '=' and its result, or none. */
     RDS_OP_DELETE_COORDINATED,
-    /* changes: done, and retained for `operand` milliseconds */
+    /* Keeps a done job for `operand` milliseconds. Data: changes. */
     RDS_OP_RETAIN,
-    /* changes: the same, without the body (only to keep the id in use) */
+    /* Like RETAIN, but drops the body, because only the id must stay in use. */
     RDS_OP_RETAIN_TOMBSTONE,
-    /* changes: ready again after `operand` milliseconds */
+    /* Makes the job ready again after `operand` milliseconds. Data: changes. */
     RDS_OP_RETRY,
-    /* changes: the same, but ready at once unless the job awaits an attachment */
+    /* Like RETRY, but the delay applies only while the job is waiting for a signal or a similar
+     * value (an attachment). */
     RDS_OP_AWAIT,
-    /* changes: dead; `operand` is the reason + RDS_REASON_RANGE * the retention */
+    /* Makes the job dead. Data: changes, with `operand` = reason + RDS_REASON_RANGE * retention. */
     RDS_OP_MARK_DEAD,
-    /* optional changes: ready again, without using an attempt */
+    /* Makes the job ready again without using an attempt. Data: changes, or none. */
     RDS_OP_REQUEUE,
-    /* optional changes: the same, for a job that had been rescued */
+    /* Like REQUEUE, for a job that had been rescued. */
     RDS_OP_REQUEUE_RESCUED,
-    /* still reserved, but no longer owns its unique key */
+    /* Releases the unique key of a job that stays reserved. No data. */
     RDS_OP_RELEASE_KEY,
-    /* progress: still reserved */
+    /* Stores the progress of a job that stays reserved. Data: the progress. */
     RDS_OP_PROGRESS,
-    /* still reserved, and marked as started if it was admitted */
+    /* Marks an admitted job as started. It stays reserved. No data. */
     RDS_OP_STARTED,
-    /* changes: blocked until it is admitted */
+    /* Blocks the job until it is admitted. Data: changes. */
     RDS_OP_BLOCK,
     /* The number of operations. */
     RDS_OP_RANGE
 };
-enum { RDS_REASON_RANGE = 256 };
-/* The numbers of arguments of settle.lua: at the start, per stream and per settlement. */
+enum { RDS_REASON_RANGE = 256 }; /* exceeds every code for why a job is dead */
+/* The numbers of arguments of settle.lua: at the start, per stream and per operation. */
 enum { RDS_SETTLE_FIXED_ARGS = 3, RDS_STREAM_ARGS = 5, RDS_SETTLEMENT_ARGS = 3 };
 
 /* The results of attachments.lua and kv_commit.lua. */
@@ -119,6 +134,6 @@ enum {
 };
 enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
 
-enum { RDS_MOVE_ARGS = 8 }; /* see scripts/includes/moves.lua */
+enum { RDS_MOVE_ARGS = 8 }; /* arguments per job in scripts/includes/moves.lua */
 
 #endif

@@ -3,12 +3,18 @@
  * Pauses queues, restarts workers, cancels jobs and clears queues. A change that concerns workers
  * increments the control version, a counter that each worker compares with the last value it saw. A
  * restart request also increments the generation, a counter that tells workers to restart.
+ *
+ * A cancelled job that is waiting becomes dead at once, and its failure hook (a job that runs its
+ * failure callback) is pushed. For a reserved job, a cancel request is stored for its worker. A
+ * hard request interrupts the handler, and a soft one does not.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 /* ---- pauses and restart requests ------------------------------------------------------------- */
 
+/* Reads one pause: its queue (empty for all queues), its end and who requested it. Returns NULL if
+ * out of memory. */
 static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
 {
     jobq_pause *pause = jobq_batch_alloc(out, sizeof(*pause));
@@ -22,7 +28,8 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     return pause;
 }
 
-enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_CONTROL_* */
+/* An action of control.lua that differs from all JOBQ_CONTROL_* and changes nothing else. */
+enum { INCREMENT_VERSION = 4 };
 
 static void add_control_script(rds_store *store, const jobq_control *control)
 {
@@ -64,9 +71,8 @@ int jobq__redis_control(void *handle, jobq_control *params)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-/* A failure hook is a job that is pushed when another job becomes dead. On a Cluster the script can
- * store it only in the cancelled job's hash slot. That slot holds the job's queue and the internal
- * queue for its failure hooks, whose name is the same with a one-byte prefix. */
+/* Whether `hook_queue` is `queue` itself, or the internal queue for its failure hooks, whose name
+ * is the same with a one-byte prefix. Only these two are sure to share a Cluster hash slot. */
 static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
 {
     const char *name = hook_queue.p;
@@ -76,37 +82,40 @@ static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
             jobq__slice_equal(jobq__slice(name + 1, hook_queue.n - 1), queue));
 }
 
-static bool has_storable_hook(const rds_store *store, const jobq_cancel_params *job,
-                              jobq_slice queue)
+/* Whether the job has a failure hook that cancel.lua can push. On a Cluster the script can write
+ * only to the cancelled job's hash slot. */
+static bool can_store_failure_hook(const rds_store *store, const jobq_cancel_params *job,
+                                   jobq_slice queue)
 {
     return job->failure_hook &&
            (!store->cluster || in_same_hash_slot(job->failure_hook->queue, queue));
 }
 
-/* The options that apply to all jobs are taken from the first one. */
+/* Pipelines cancel.lua for the jobs at `positions`, which are in one queue. */
 static void add_cancel_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {
     enum { FIXED_ARGS = 7, ARGS_PER_JOB = 3 };
     const jobq_cancel_params *jobs = context;
-    const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
+    const jobq_cancel_params *options = &jobs[0]; /* they are the same for all jobs */
+    const int request = options->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     rds_conn *conn = &store->conn;
     size_t argc = FIXED_ARGS;
 
     for (size_t i = 0; i < count; i++)
         argc += ARGS_PER_JOB +
-                (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
+                (can_store_failure_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
     jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, &queue, 1, argc);
-    jobq__redis_add_int(conn, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
-    jobq__redis_add_int(conn, jobs->reason);
-    jobq__redis_add_slice(conn, jobs->history);
-    jobq__redis_add_int(conn, jobs->deletes);
-    jobq__redis_add_int(conn, jobs->only_reserved);
-    jobq__redis_add_int(conn, jobs->withdraws);
-    jobq__redis_add_int(conn, jobs->skip_with_attachments);
+    jobq__redis_add_int(conn, options->only_waiting ? JOBQ_CANCEL_NONE : request);
+    jobq__redis_add_int(conn, options->reason);
+    jobq__redis_add_slice(conn, options->history);
+    jobq__redis_add_int(conn, options->deletes);
+    jobq__redis_add_int(conn, options->only_reserved);
+    jobq__redis_add_int(conn, options->withdraws);
+    jobq__redis_add_int(conn, options->skip_with_attachments);
     for (size_t i = 0; i < count; i++) {
         const jobq_cancel_params *job = &jobs[positions[i]];
-        const bool has_hook = has_storable_hook(store, job, queue);
+        const bool has_hook = can_store_failure_hook(store, job, queue);
 
         jobq__redis_add_slice(conn, job->id);
         jobq__redis_add_int(conn, job->keep_ms > 0 ? job->keep_ms : 0);
@@ -119,7 +128,7 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
 /* Increments the control version so that the workers notice the cancel requests. */
 static int notify_workers(rds_store *store)
 {
-    add_control_script(store, &(jobq_control){.action = CANCEL_REQUESTED});
+    add_control_script(store, &(jobq_control){.action = INCREMENT_VERSION});
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
@@ -143,6 +152,7 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jo
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
+/* Finds the queue of each job, runs cancel.lua there, and sets each job's result. */
 static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, count);
@@ -177,7 +187,8 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
     if (rc != 0)
         return rc;
 
-    /* JOBQ_EEXISTS means that the job is reserved, so its worker has to cancel it. */
+    /* The result JOBQ_EEXISTS means that the job is reserved. It now has a cancel request, unless
+     * the call was only for waiting jobs or was withdrawing earlier requests. */
     for (size_t i = 0; i < count; i++)
         if (jobs[i].result == JOBQ_EEXISTS && !jobs->only_waiting && !jobs->withdraws)
             return notify_workers(store);

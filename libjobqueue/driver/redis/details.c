@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compresses a job's last error together with its history. Redis holds them in memory, and the
- * attempts of a failing job mostly repeat each other's message, stack trace and log.
+ * Compresses and decodes a job's details: its last error and the history of its attempts. Redis
+ * holds them in memory, and the attempts of a failing job mostly repeat each other's message, stack
+ * trace and log.
  *
- * The error field of :detail has the uncompressed size (4 bytes) and a zlib stream of the error and
- * the history up to that error. Scripts cannot compress, so they append later entries to the
- * history field. In both fields, each item is preceded by its length (4 bytes).
+ * A job has two fields in its queue's hash ":detail":
+ *
+ *   error field    the uncompressed size (4 bytes), then a zlib stream of items: the last error,
+ *                  followed by the history entries up to that error
+ *   history field  later history entries as uncompressed items, because the Lua scripts that
+ *                  append them cannot compress
+ *
+ * An item is a 4-byte length followed by that many bytes.
  */
 #include <string.h>
 #include <zlib.h>
@@ -15,6 +21,8 @@
 
 enum { LENGTH_SIZE = 4 };
 
+/* Moves the first item of *items to *item_out. Returns false, and changes neither, if there is no
+ * complete item. */
 static bool take_item(jobq_slice *items, jobq_slice *item_out)
 {
     const char *p = items->p;
@@ -61,13 +69,15 @@ static int uncompress_items(jobq_slice field, jobq__buf *buffer, jobq_slice *ite
     return status == Z_MEM_ERROR ? jobq__error_nomem() : 0;
 }
 
+/* Decodes both fields. The result points into them and into `buffer`. */
 int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
                              rds_details *out)
 {
     jobq_slice items, entry;
     const int rc = uncompress_items(error_field, buffer, &items);
 
-    /* A corrupt field is passed on, so that the job's error is reported as undecodable. */
+    /* If the field is corrupt, its raw bytes remain as the error, which is later reported as
+     * undecodable instead of missing. */
     *out = (rds_details){.error = error_field};
     take_item(&items, &out->error);
     while (take_item(&items, &entry))
@@ -77,6 +87,8 @@ int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, j
     return rc;
 }
 
+/* Builds the new error field from the outcome of an attempt (`settlement`) and the earlier history,
+ * to which it appends the attempt's entry. The field is allocated in the store's arena. */
 int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
                                  const jobq_settlement *settlement, jobq_slice *field_out)
 {

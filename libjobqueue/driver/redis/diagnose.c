@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks for `jobqueue doctor`: the configuration of each primary server (master), the sentinels,
- * and damaged keys.
+ * Checks for `jobqueue doctor`: the schema, the configuration of each primary server (master), the
+ * sentinels, and keys that another program has overwritten.
+ *
+ * Each check adds findings to the report. It returns 0 even if it finds a problem, and an error
+ * only if it could not run.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -130,6 +133,7 @@ static int check_replicas(server_check *server)
 
 /* ---- one server ------------------------------------------------------------------------------ */
 
+/* Returns the value in a reply to CONFIG GET, or NULL. */
 static const char *config_value(const rds_reply *reply)
 {
     return reply->count == 2 && reply->item[1]->p ? reply->item[1]->p : NULL;
@@ -185,6 +189,8 @@ static int query_and_check(server_check *server, rds_conn *conn)
     return rc;
 }
 
+/* Checks one server over a temporary connection. `address` is a Cluster master, whose failure
+ * becomes a finding, or NULL for the store's only server, whose failure is an error. */
 static int check_server(server_check *server, const rds_address *address)
 {
     const int64_t deadline = jobq__redis_connect_deadline(server->store);
@@ -231,6 +237,7 @@ static int check_schema(server_check *server)
     if (rc == 0 && schema.version == 0)
         return jobq__add_finding(server->params, NOTE, "schema", "run `jobqueue migrate`",
                                  "there is no job store under this prefix yet");
+    /* A positive result means that the schema is current and no finding has been added. */
     rc = rc ? rc : jobq__schema_diagnose(schema, "redis", server->params);
     return rc <= 0 ? rc
                    : jobq__add_finding(server->params, OK, "schema", NULL,
@@ -270,7 +277,8 @@ static int report_damaged(const rds_visit *visit, const rds_reply *reply)
     return rc;
 }
 
-/* Errors are ignored, because the other checks report an outage. */
+/* Reports damaged keys: those that a script has renamed because they had the wrong type. Errors are
+ * ignored, because the other checks report an outage. */
 static void check_keys(server_check *server)
 {
     static const rds_visitor visitor = {
@@ -289,7 +297,8 @@ static void check_keys(server_check *server)
         jobq__error_clear();
 }
 
-/* Hosting providers disable CONFIG, but not INFO. On a Cluster this asks only one master. */
+/* Checks only the eviction policy. It uses INFO, because hosting providers disable CONFIG. On a
+ * Cluster this asks only one master. */
 static int query_eviction(rds_store *store, jobq_diagnose_params *params)
 {
     rds_reply *reply;

@@ -1,29 +1,36 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the exchange: one call that settles jobs (records their outcomes) and reserves new
- * ones, normally in one round trip.
+ * Implements the exchange, a worker's main call: it settles jobs (records their outcomes) and
+ * reserves new ones, normally in one round trip.
  *
- * Each queue and priority has a stream for admitted jobs (which have waited for a limit) and one
- * for the others. Precedence goes by the order of the queues, then by priority, and then to the
- * admitted jobs. The pipeline holds, as far as they are needed:
+ * A queue has two Redis streams per priority: number `priority` for ordinary jobs, and number
+ * `priority` + RDS_PRIORITIES for jobs that have already waited for a concurrency or rate limit.
+ * Streams are read in order of precedence: earlier queues first, then higher priorities, and then
+ * the jobs that have waited. The pipeline holds, as far as they are needed:
  *
  *   1. settle.lua for each queue that has outcomes (settle.c)
  *   2. set_running.lua, which stores the jobs that the worker has started (lease.c)
  *   3. a GET that tells whether there are new pauses, restarts or cancel requests
- *   4. reserve.lua, for requeued jobs and the streams that go before that of step 5 (reserve.c)
- *   5. the "direct read": a plain XREADGROUP on the stream that last supplied jobs, which avoids
- *      passing their bodies through Lua
+ *   4. reserve.lua, for all jobs that take precedence over those of step 5 (reserve.c)
+ *   5. the "direct read": a plain XREADGROUP on the stream that is expected to supply the jobs,
+ *      which avoids passing their bodies through Lua
  *   6. end_idle.lua, if the worker was waiting for jobs (wait.c)
  *
- * A second round trip follows only if more jobs are needed and streams of lower precedence exist.
+ * A second round trip gives back jobs if steps 4 and 5 together returned too many, or reads the
+ * streams of lower precedence if they returned too few.
  *
- * On a Cluster a script can access only one queue, so each further queue costs another round trip.
+ * The "range" is the part of the worker's queue list that one call of reserve.lua covers. On a
+ * single server it is the whole list. On a Cluster a script can access only one queue, so the range
+ * advances by one queue per round trip.
  */
 #include "driver/redis/exchange.h"
 
 #include "util/error.h"
 
-enum { MIN_DIRECT_BATCH = 2, ASSUMED_BODY_SIZE = 4096 };
+enum {
+    MIN_DIRECT_BATCH = 2,    /* fewer jobs than this are left to reserve.lua */
+    ASSUMED_BODY_SIZE = 4096 /* sizes a direct read until real jobs have been seen */
+};
 
 static uint32_t hash_queues(const jobq_exchange *exchange)
 {
@@ -36,8 +43,9 @@ static uint32_t hash_queues(const jobq_exchange *exchange)
 
 /* ---- building commands ----------------------------------------------------------------------- */
 
-/* Passes the worker's current lease, which also applies in a queue that it has not used before. */
-static void add_lease(rds_store *store, const jobq_exchange *exchange)
+/* Adds the worker, the lease length that it requests, and its current lease. Leases are stored per
+ * queue, and reserve.lua copies the current one to a queue that the worker has not used before. */
+static void add_lease_args(rds_store *store, const jobq_exchange *exchange)
 {
     const rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
 
@@ -47,7 +55,8 @@ static void add_lease(rds_store *store, const jobq_exchange *exchange)
     jobq__redis_add_int(&store->conn, worker ? worker->until_ms : 0);
 }
 
-/* A limit that has been reached is returned as 1, because 0 means unlimited. */
+/* Returns how many more body bytes may be reserved, or 0 for no limit. A limit that is used up is
+ * therefore returned as 1. */
 static size_t remaining_bytes(const rds_fetch *fetch)
 {
     const size_t limit = fetch->exchange->want_bytes;
@@ -67,14 +76,14 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, exchange->queues + fetch->range_start,
                              range_size,
                              /* argc */ 11);
-    add_lease(store, exchange);
+    add_lease_args(store, exchange);
     jobq__redis_add_int(conn, (int64_t)want);
     jobq__redis_add_int(conn, (int64_t)(exchange->want_rescued - fetch->rescued_count));
     jobq__redis_add_int(conn, (int64_t)remaining_bytes(fetch));
     /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
     jobq__redis_add_int(
         conn, read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0);
-    jobq__redis_add_int(conn, store->direct.priority);
+    jobq__redis_add_int(conn, store->direct.stream);
     jobq__redis_add_int(conn, store->started_at_ms);
     jobq__redis_add_int(conn, exchange->status != NULL);
 }
@@ -90,13 +99,13 @@ static void add_direct_read(const rds_fetch *fetch)
     jobq__redis_add_int(conn, (int64_t)jobq__redis_direct_read_count(fetch));
     jobq__redis_add_string(conn, "STREAMS");
     jobq__redis_add_stream_key(store, fetch->exchange->queues[store->direct.queue],
-                               store->direct.priority);
+                               store->direct.stream);
     jobq__redis_add_string(conn, ">");
 }
 
 /* ---- the exchange ---------------------------------------------------------------------------- */
 
-static bool use_direct_read(const rds_fetch *fetch)
+static bool can_read_directly(const rds_fetch *fetch)
 {
     const rds_direct_stream *direct = &fetch->store->direct;
     const bool has_same_queues = direct->queue_count == fetch->exchange->queue_count &&
@@ -109,15 +118,17 @@ static bool use_direct_read(const rds_fetch *fetch)
     return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
 }
 
-/* Returns the stream for a character of the key :priorities, or -1. */
-static int stream_of(char digit)
+/* Decodes one character of fetch->streams_in_use: '0' to '9' are the streams 0 to 9, and 'A' to 'J'
+ * are 10 to 19. Returns -1 for any other character. */
+static int stream_of(char code)
 {
-    if (digit >= 'A' && digit < 'A' + RDS_PRIORITIES)
-        return RDS_PRIORITIES + digit - 'A';
-    return digit >= '0' && digit <= '9' ? digit - '0' : -1;
+    if (code >= 'A' && code < 'A' + RDS_PRIORITIES)
+        return RDS_PRIORITIES + code - 'A';
+    return code >= '0' && code <= '9' ? code - '0' : -1;
 }
 
-/* Must match includes/streams.lua. */
+/* Within a queue, the stream with the higher result is read first: 19, 9, 18, 8, ..., 10, 0. This
+ * must match scripts/includes/streams.lua. */
 static int precedence(int stream)
 {
     return 2 * (stream % RDS_PRIORITIES) + stream / RDS_PRIORITIES;
@@ -129,10 +140,10 @@ static bool has_lower_stream(const rds_fetch *fetch)
     const rds_direct_stream *direct = &fetch->store->direct;
 
     for (size_t i = direct->queue; i < fetch->range_end; i++) {
-        const char *p = fetch->priorities[i].p;
+        const char *p = fetch->streams_in_use[i].p;
 
-        for (size_t k = 0; k < fetch->priorities[i].n; k++)
-            if (i > direct->queue || precedence(stream_of(p[k])) < precedence(direct->priority))
+        for (size_t k = 0; k < fetch->streams_in_use[i].n; k++)
+            if (i > direct->queue || precedence(stream_of(p[k])) < precedence(direct->stream))
                 return true;
     }
     return false;
@@ -152,40 +163,40 @@ static void choose_direct_stream(rds_fetch *fetch)
     direct->known = false;
     direct->queue_count = fetch->exchange->queue_count;
     direct->queues_hash = fetch->queues_hash;
-    if (jobq__redis_is_full(fetch)) {
+    if (jobq__redis_has_enough_jobs(fetch)) {
         direct->known = true;
         direct->queue = fetch->last_queue;
-        direct->priority = fetch->last_priority;
+        direct->stream = fetch->last_stream;
         return;
     }
     for (size_t i = fetch->exchange->queue_count; i-- > 0 && !direct->known;)
-        for (size_t k = 0; k < fetch->priorities[i].n; k++) {
-            int priority = stream_of(((const char *)fetch->priorities[i].p)[k]);
+        for (size_t k = 0; k < fetch->streams_in_use[i].n; k++) {
+            int stream = stream_of(((const char *)fetch->streams_in_use[i].p)[k]);
 
-            if (priority >= 0 &&
-                (!direct->known || precedence(priority) < precedence(direct->priority))) {
+            if (stream >= 0 &&
+                (!direct->known || precedence(stream) < precedence(direct->stream))) {
                 direct->known = true;
                 direct->queue = i;
-                direct->priority = (uint8_t)priority;
+                direct->stream = (uint8_t)stream;
             }
         }
 }
 
-/* Copies the priorities out of the replies, which the next round trip frees. */
-static int copy_priorities(rds_fetch *fetch)
+/* Copies fetch->streams_in_use out of the replies, which the next round trip frees. */
+static int copy_streams_in_use(rds_fetch *fetch)
 {
     int rc = 0;
 
     for (size_t i = fetch->range_start; i < fetch->range_end && rc == 0; i++)
-        rc = jobq__redis_copy_slice(&fetch->store->arena, fetch->priorities[i],
-                                    &fetch->priorities[i]);
+        rc = jobq__redis_copy_slice(&fetch->store->arena, fetch->streams_in_use[i],
+                                    &fetch->streams_in_use[i]);
     return rc;
 }
 
 static int reserve_from_lower_streams(rds_fetch *fetch)
 {
     rds_reply *reply;
-    int rc = copy_priorities(fetch);
+    int rc = copy_streams_in_use(fetch);
 
     if (rc < 0)
         return rc;
@@ -196,7 +207,7 @@ static int reserve_from_lower_streams(rds_fetch *fetch)
 
 /* Reads the replies of reserve.lua and the direct read, and then gives back the jobs that are too
  * many, or reserves those that are missing. */
-static int read_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
+static int finish_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     int rc = jobq__redis_read_reserved(fetch, replies[0]);
 
@@ -206,43 +217,45 @@ static int read_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_dir
         return rc;
     if (fetch->surplus_count) {
         fetch->exhausted = false;
-        rc = copy_priorities(fetch);
+        rc = copy_streams_in_use(fetch);
     }
     if (jobq__redis_requeue_surplus(fetch) < 0)
         return jobq__error_code();
-    if (rc == 0 && read_directly && !jobq__redis_is_full(fetch) && has_lower_stream(fetch))
+    if (rc == 0 && read_directly && !jobq__redis_has_enough_jobs(fetch) && has_lower_stream(fetch))
         rc = reserve_from_lower_streams(fetch);
     return rc;
 }
 
+/* On a Cluster, reserves from the queues after the first until the worker has enough jobs. */
 static int reserve_from_later_queues(rds_fetch *fetch)
 {
     rds_reply *replies[2];
     int rc = 0;
 
-    while (rc == 0 && !jobq__redis_is_full(fetch) &&
+    while (rc == 0 && !jobq__redis_has_enough_jobs(fetch) &&
            fetch->range_end < fetch->exchange->queue_count) {
         bool read_directly;
 
-        rc = copy_priorities(fetch);
+        rc = copy_streams_in_use(fetch);
         if (rc < 0)
             return rc;
         fetch->range_start = fetch->range_end++; /* on a Cluster, one queue at a time */
-        read_directly = use_direct_read(fetch);
+        read_directly = can_read_directly(fetch);
         add_reserve_script(fetch, fetch->exchange->want - fetch->count, read_directly);
         if (read_directly)
             add_direct_read(fetch);
         rc = jobq__redis_round_trip(fetch->store, replies, read_directly ? 2 : 1, RDS_IDEMPOTENT);
-        rc = rc ? rc : read_queue_range(fetch, replies, read_directly);
+        rc = rc ? rc : finish_queue_range(fetch, replies, read_directly);
     }
     if (fetch->range_end < fetch->exchange->queue_count)
         fetch->exhausted = false;
     return rc;
 }
 
-/* On a Cluster, reads the status of the queues that the reservation did not reach. They share one
- * round trip, because nothing is reserved from them. */
-static int report_later_queues(rds_fetch *fetch)
+/* On a Cluster, reads the status (whether limits, schedules or flows need processing) of the queues
+ * that the reservation did not reach. They share one round trip, because nothing is reserved from
+ * them. */
+static int read_status_of_later_queues(rds_fetch *fetch)
 {
     const size_t first = fetch->range_end, end = fetch->exchange->queue_count;
     rds_reply **replies;
@@ -262,17 +275,18 @@ static int report_later_queues(rds_fetch *fetch)
     return rc;
 }
 
+/* Reads the jobs of the first round trip, and makes any further round trips that are needed. */
 static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     const bool wants_jobs = fetch->exchange->want > 0;
-    int rc = read_queue_range(fetch, replies, read_directly);
+    int rc = finish_queue_range(fetch, replies, read_directly);
 
     if (rc == 0 && wants_jobs)
         rc = reserve_from_later_queues(fetch);
     if (rc == 0 && wants_jobs)
         choose_direct_stream(fetch);
     if (rc == 0 && fetch->exchange->status && (!wants_jobs || fetch->count < fetch->exchange->want))
-        rc = report_later_queues(fetch);
+        rc = read_status_of_later_queues(fetch);
     return rc;
 }
 
@@ -293,7 +307,8 @@ static void add_first_reads(const rds_fetch *fetch, bool read_directly)
         add_direct_read(fetch);
 }
 
-static int read_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_directly)
+/* Reads the replies to add_first_reads(), and completes the reservation. */
+static int process_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     rds_iter iter = {replies[1], 0};
 
@@ -302,7 +317,7 @@ static int read_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_d
     fetch->store->control_version = jobq__redis_to_int(replies[0]);
     if (fetch->exchange->queue_count > 0)
         return finish_fetch(fetch, replies + 1, read_directly);
-    jobq__redis_record_due(fetch, jobq__redis_next_time(&iter), /* due_ms */ 0);
+    jobq__redis_merge_due_time(fetch, jobq__redis_next_time(&iter), /* due_ms */ 0);
     return 0;
 }
 
@@ -317,23 +332,25 @@ static int read_running_stored(rds_fetch *fetch, rds_reply **replies, size_t cou
     return 0;
 }
 
+/* Adds steps 2 to 6 to the settle scripts that are already pipelined, sends them all, and processes
+ * the replies. */
 static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *batch)
 {
     jobq_exchange *exchange = fetch->exchange;
-    const size_t scripts =
-        settle_scripts + jobq__redis_set_running(fetch->store, exchange, &exchange->running_stored);
-    bool read_directly = use_direct_read(fetch);
+    const size_t scripts = settle_scripts + jobq__redis_add_set_running(fetch->store, exchange,
+                                                                        &exchange->running_stored);
+    bool read_directly = can_read_directly(fetch);
     rds_reply **replies;
     size_t commands;
     struct jobq_error cause;
     int rc;
 
-    fetch->priorities = RDS_NEW_ARRAY(fetch->store, jobq_slice, exchange->queue_count);
+    fetch->streams_in_use = RDS_NEW_ARRAY(fetch->store, jobq_slice, exchange->queue_count);
     add_first_reads(fetch, read_directly);
     commands = scripts + (read_directly ? 3 : 2); /* see add_first_reads() */
     commands += jobq__redis_end_idle(fetch->store);
     replies = RDS_NEW_ARRAY(fetch->store, rds_reply *, commands);
-    if (!replies || !fetch->priorities)
+    if (!replies || !fetch->streams_in_use)
         return jobq__error_nomem();
 
     rc = jobq__redis_round_trip(fetch->store, replies, commands,
@@ -346,16 +363,17 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
     if (rc == 0)
         rc = read_running_stored(fetch, replies + settle_scripts, scripts - settle_scripts);
     if (rc == 0)
-        return read_first_replies(fetch, replies + scripts, read_directly);
+        return process_first_replies(fetch, replies + scripts, read_directly);
 
     jobq__error_save(&cause);
     /* The call has failed, but the same pipeline may have reserved jobs. Read them, so that
      * jobq__redis_exchange() can requeue them. */
-    read_first_replies(fetch, replies + scripts, read_directly);
+    process_first_replies(fetch, replies + scripts, read_directly);
     return jobq__error_restore(&cause);
 }
 
-static int prepare(rds_fetch *fetch)
+/* Initializes `fetch`, and remembers its queues for lease renewals and maintenance. */
+static int init_fetch(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
     jobq_exchange *exchange = fetch->exchange;
@@ -364,8 +382,8 @@ static int prepare(rds_fetch *fetch)
     fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
     fetch->exhausted = true;
     if (exchange->out) {
-        fetch->first = exchange->out->first;
-        fetch->last = exchange->out->last;
+        fetch->first_before = exchange->out->first;
+        fetch->last_before = exchange->out->last;
         fetch->count_before = exchange->out->count;
     }
     if (store->direct.known && store->direct.queues_hash == fetch->queues_hash)
@@ -376,9 +394,10 @@ static int prepare(rds_fetch *fetch)
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
 
-/* Records a new lease or a new queue of the worker. An expired lease is restarted in all of the
- * worker's queues, so that the worker is alive in every queue or in none. */
-static int record_lease(rds_fetch *fetch)
+/* If the reservation started a lease or used a new queue, updates the local copy of the lease and
+ * the server's list of the worker's queues. A lease that had expired is restarted in all of those
+ * queues, so that the worker is alive in every queue or in none. */
+static int sync_lease(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
     const jobq_exchange *exchange = fetch->exchange;
@@ -389,7 +408,8 @@ static int record_lease(rds_fetch *fetch)
 
     if (!worker)
         return jobq__error_nomem();
-    if (!fetch->lease_started && !fetch->joined_queue && worker->recorded_queues == queues->count)
+    if (!fetch->lease_started && !fetch->joined_queue &&
+        worker->stored_queue_count == queues->count)
         return 0;
     had_expired = fetch->lease_started && worker->until_ms > 0;
     for (size_t i = 0; had_expired && i < queues->count; i++) {
@@ -406,7 +426,7 @@ static int record_lease(rds_fetch *fetch)
                              worker->until_ms > fetch->now_ms ? worker->until_ms - fetch->now_ms
                                                               : exchange->lease_ms);
     rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
-    worker->recorded_queues = rc == 0 ? queues->count : 0;
+    worker->stored_queue_count = rc == 0 ? queues->count : 0;
     return rc;
 }
 
@@ -419,7 +439,7 @@ static int64_t next_due(const rds_fetch *fetch)
     if (fetch->exchange->queue_count > 0)
         store->next_due_ms = fetch->due_ms;
     return jobq__earliest(jobq__earliest(fetch->due_ms, store->next_due_ms),
-                          store->schedule_overdue ? fetch->now_ms : 0);
+                          store->maintenance_overdue ? fetch->now_ms : 0);
 }
 
 int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
@@ -431,12 +451,12 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
     int rc = jobq__redis_begin_operation(store);
 
     exchange->settled = false;
-    rc = rc ? rc : prepare(&fetch);
-    rc = rc ? rc : jobq__redis_settle_register(store, exchange);
-    rc = rc ? rc : jobq__redis_settle_begin(store, exchange, &batch, &scripts);
+    rc = rc ? rc : init_fetch(&fetch);
+    rc = rc ? rc : jobq__redis_store_settle_routes(store, exchange);
+    rc = rc ? rc : jobq__redis_add_settle_scripts(store, exchange, &batch, &scripts);
     rc = rc ? rc : run_pipeline(&fetch, scripts, batch);
     if (rc == 0 && (fetch.lease_started || fetch.joined_queue || fetch.count > 0))
-        rc = record_lease(&fetch);
+        rc = sync_lease(&fetch);
     if (rc < 0) {
         jobq__redis_requeue_all(&fetch);
         return rc;

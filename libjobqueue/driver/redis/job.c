@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes stored jobs and lease tokens (a token identifies one delivery of a job).
- * job.lua and metadata.lua in scripts/includes describe the job formats.
+ * Encodes and decodes stored jobs and lease tokens. A stored job has two strings:
+ *
+ *   job       what was pushed: a fixed-size prefix with flags and lengths, then the id, name,
+ *             unique key, group, deduplication window, header and body
+ *   metadata  what changes between attempts: a flag byte, 8-byte times and counters, and a byte
+ *             for has_attachments; a new ready job has none
+ *
+ * job.lua and metadata.lua in scripts/includes read the same formats and explain each field.
+ *
+ * A lease token identifies one delivery of a job. The worker presents it with the job's outcome.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -10,6 +18,9 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
+/* Stream entries cannot be changed. When a job is rescued (taken from a worker whose lease has
+ * expired), two 8-byte counters are therefore stored separately and override the metadata: crashes,
+ * and stalls (deliveries that were lost before the job started). */
 enum { RESCUE_COUNTERS_SIZE = 16 };
 
 /* Offsets in the fixed-size prefix of an encoded job. */
@@ -101,6 +112,7 @@ static bool read_entry_number(const char **p, const char *end, uint64_t *out)
     return *p > start;
 }
 
+/* Parses a stream entry id, "milliseconds-sequence". Returns false if it is invalid. */
 bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
 {
     const char *p = id.p, *end = p ? p + id.n : p;
@@ -110,6 +122,7 @@ bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
     return read_entry_number(&p, end, &out->seq);
 }
 
+/* Copies a string into the batch if it is `present`. Returns false if out of memory. */
 static bool copy_field(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool present)
 {
     if (!present)
@@ -137,8 +150,10 @@ static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_ba
             copy_field(out, &record->body, stored->job.p, stored->job.n, /* present */ true));
 }
 
-static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
-                         jobq_record *record, uint8_t *flags)
+/* Decodes stored->job. `keys_only` leaves out the header and the body. Returns false if out of
+ * memory. */
+static bool read_pushed_fields(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+                               jobq_record *record, uint8_t *flags)
 {
     const unsigned char *prefix = stored->job.p;
     const char *p = stored->job.p;
@@ -180,10 +195,11 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
             copy_field(out, &record->body, p + header_size, body_size, *flags & RDS_BODY));
 }
 
-/* A new job has no metadata, so its times come from its stream entry id. Redis counts deliveries
- * per stream entry, and a retried job gets a new entry. The metadata holds the deliveries of the
- * earlier entries, so Redis's count is added to it. The same applies to the fence (a delivery
- * number that is never reset). */
+/* Sets the record's times and counters. A job without metadata takes its times from its entry id.
+ *
+ * Redis counts deliveries per stream entry, and a retried job gets a new entry. The total is thus
+ * the count in the metadata, for the earlier entries, plus Redis's count. The same applies to the
+ * fence (a delivery number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t *const fields[] = {&record->counters.deliveries,     &record->fence,
@@ -215,17 +231,18 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->deliveries);
 }
 
+/* Decodes a job into `record`, and sets *flags_out to the flags for its lease token. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out)
 {
     uint8_t flags = 0;
 
-    if (!read_strings(stored, keys_only, out, record, &flags))
+    if (!read_pushed_fields(stored, keys_only, out, record, &flags))
         return jobq__error_nomem();
 
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
-    record->priority = stored->priority % RDS_PRIORITIES;
+    record->priority = stored->priority % RDS_PRIORITIES; /* each priority has two streams */
     if (stored->cancel_request.n == 1)
         record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->meta.n == RDS_META_SIZE)
@@ -253,13 +270,17 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
-/* The entry id, delivery count and queue identify the delivery. The flags and the priority save a
- * lookup when its outcome is recorded. From high to low bits, the three words are: priority (8),
- * flags (8), entry time (48); entry sequence number (64); deliveries (32), queue hash (32). */
+/* Packs a token into three words. From high to low bits:
+ *
+ *   word 0  stream number (8), flags (8), time of the entry id (48)
+ *   word 1  sequence number of the entry id (64)
+ *   word 2  delivery count (32), hash of the queue name (32)
+ *
+ * The flags let settle.c choose how to record the outcome without reading the job again. */
 jobq_lease_token jobq__redis_token(const rds_token *parts)
 {
     jobq_lease_token token = {{(parts->entry.ms & 0xffffffffffffu) | (uint64_t)parts->flags << 48 |
-                                   (uint64_t)parts->priority << 56,
+                                   (uint64_t)parts->stream << 56,
                                parts->entry.seq,
                                (uint64_t)parts->deliveries << 32 | parts->queue_hash}};
 
@@ -271,14 +292,15 @@ rds_token jobq__redis_token_parts(jobq_lease_token token)
     rds_token parts = {.entry = {token.word[0] & 0xffffffffffffu, token.word[1]},
                        .deliveries = (uint32_t)(token.word[2] >> 32),
                        .queue_hash = (uint32_t)token.word[2],
-                       .priority = (uint8_t)(token.word[0] >> 56),
+                       .stream = (uint8_t)(token.word[0] >> 56),
                        .flags = (uint8_t)(token.word[0] >> 48)};
 
     return parts;
 }
 
+/* Whether the token could have been issued for a job in this queue. */
 bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
 {
-    return token->priority < RDS_STREAMS && token->deliveries > 0 &&
+    return token->stream < RDS_STREAMS && token->deliveries > 0 &&
            token->queue_hash == jobq__redis_queue_hash(queue);
 }

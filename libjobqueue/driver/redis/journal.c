@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a queue's journal, the log of job events that is read by the coordinator (the
- * code in each worker that applies limits, fires schedules and advances flows). An arrival is an
- * entry that counts the jobs of a group that have begun to wait for a limit.
- * scripts/includes/journal.lua writes the journal and describes its format.
+ * Encodes and decodes a queue's journal, a log of job events. Workers read it (kv.c) to apply
+ * concurrency and rate limits and to advance batches and chains, and then delete what they have
+ * processed. scripts/includes/journal.lua writes it. It has two parts:
  *
- * The position of an entry is its id in the stream :journal. An arrival needs no position, because
- * there is at most one per group.
+ *   entries   events in the Redis stream :journal; an entry's `position` is its stream id
+ *   arrivals  for each group (jobs with the same limits), how many have newly begun to wait
+ *
+ * An encoded entry has five single bytes, `count` (4 bytes), `mark` (8) and four strings, each
+ * preceded by its length. This file only copies the fields; jobq_journal_entry in
+ * driver/interface.h says what they mean.
  */
 #include <jobqueue/sys/array.h>
 
@@ -15,6 +18,8 @@
 
 /* Offsets in an encoded entry, and the size of a string's length. */
 enum { COUNT_AT = 5, MARK_AT = 9, STRINGS_AT = 17, LENGTH_SIZE = 4 };
+enum { UNKNOWN_KIND = UINT8_MAX };
+#define ABSENT_LENGTH UINT32_MAX /* in place of the length of a NULL string */
 
 void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry)
 {
@@ -26,7 +31,7 @@ void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *e
     jobq__redis_write_le(out, (uint64_t)entry->count, 4);
     jobq__redis_write_le(out, (uint64_t)entry->mark, 8);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        jobq__redis_write_le(out, strings[i].p ? strings[i].n : UINT32_MAX, LENGTH_SIZE);
+        jobq__redis_write_le(out, strings[i].p ? strings[i].n : ABSENT_LENGTH, LENGTH_SIZE);
         jobq__buf_add(out, strings[i].p, strings[i].n);
     }
 }
@@ -55,7 +60,7 @@ static bool decode_entry(jobq_slice encoded, jobq_journal_entry *entry)
             return false;
         length = jobq__redis_read_le(p + offset, LENGTH_SIZE);
         offset += LENGTH_SIZE;
-        if (length == UINT32_MAX) /* absent */
+        if (length == ABSENT_LENGTH)
             continue;
         if (length > encoded.n - offset)
             return false;
@@ -76,13 +81,16 @@ static int read_entry(rds_store *store, rds_iter *iter, jobq_batch *out, jobq_jo
         return jobq__error_nomem();
     if (!jobq__redis_parse_entry_id(entry_id, &position))
         return jobq__redis_protocol_error(store);
-    if (!decode_entry(encoded, entry)) /* the coordinator sets an unknown kind aside */
-        *entry = (jobq_journal_entry){.kind = UINT8_MAX, .data = encoded};
+    /* A corrupt entry must not block the journal. The caller sets entries of unknown kind aside. */
+    if (!decode_entry(encoded, entry))
+        *entry = (jobq_journal_entry){.kind = UNKNOWN_KIND, .data = encoded};
     entry->position[0] = (int64_t)position.ms;
     entry->position[1] = (int64_t)position.seq;
     return 0;
 }
 
+/* Decodes two flat lists of kv_read.lua into `params`. `entries` has pairs of stream id and encoded
+ * entry, and `arrivals` has pairs of group and count. */
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params)
 {
@@ -116,6 +124,8 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
     return rc;
 }
 
+/* Adds the processed entries and arrivals to the arguments of kv_commit.lua, which deletes them.
+ * Each list starts with its number of arguments. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit)
 {
     jobq__redis_add_int(conn, (int64_t)commit->entry_count);

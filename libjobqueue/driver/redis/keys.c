@@ -4,6 +4,8 @@
  * braces are the Cluster hash tag. '%', braces and colons in names are percent-encoded to prevent
  * collisions. The internal queue that holds a queue's failure-hook jobs (callbacks for dead jobs)
  * shares that queue's hash tag: "{prefix:queue}:hooks".
+ *
+ * Keys are built in the store's one scratch buffer, so each is valid only until the next is built.
  */
 #include <string.h>
 
@@ -62,18 +64,20 @@ jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char 
     return key;
 }
 
-void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t priority)
+/* Adds the key of a stream to the current command. The streams :p0 to :p9 hold ordinary jobs by
+ * priority, and :p10 to :p19 those that have waited for a concurrency or rate limit. */
+void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream)
 {
-    const char digit = (char)('0' + priority % RDS_PRIORITIES);
-    const char plain[] = {':', 'p', digit, '\0'}, admitted[] = {':', 'p', '1', digit, '\0'};
-    const char *suffix = priority < RDS_PRIORITIES ? plain : admitted;
+    const char digit = (char)('0' + stream % RDS_PRIORITIES);
+    const char one_digit[] = {':', 'p', digit, '\0'}, two_digits[] = {':', 'p', '1', digit, '\0'};
+    const char *suffix = stream < RDS_PRIORITIES ? one_digit : two_digits;
 
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, suffix));
 }
 
-/* A worker's name in a stream's consumer group is "w" followed by its id. The prefix keeps it
- * distinct from the pseudo-consumers "requeued" and "rescued", which hold jobs that were delivered
- * and are ready again (see scripts/includes/streams.lua). */
+/* Adds a worker's name in the consumer group to the current command: "w" followed by its id. The
+ * "w" avoids a clash with the reserved names "requeued" and "rescued"
+ * (scripts/includes/streams.lua). */
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
 {
     jobq__buf *name = jobq__redis_scratch(store);

@@ -1,18 +1,28 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and commits a queue's data for the coordinator (the code in each worker that applies
- * limits, fires schedules and advances flows). The coordinator works in rounds of two script calls:
+ * Reads and commits a queue's data for the coordinator: the code in each worker that applies
+ * concurrency and rate limits, fires schedules and advances flows (batches and chains). Each run of
+ * the coordinator makes two script calls:
  *
- *   1. kv_read.lua takes the claim, an expiring lock, and returns the coordinator's key-value data
- *      and the queue's journal of job events.
- *   2. kv_commit.lua applies the decisions atomically and releases the claim. These include
- *      admissions, which make jobs ready that were waiting for a limit.
+ *   1. kv_read.lua takes the claim, an expiring lock on the queue. It returns the coordinator's
+ *      key-value data and the journal, the queue's log of job events.
+ *   2. kv_commit.lua applies the decisions atomically and releases the claim.
  *
- * The scripts list their arguments and replies.
+ * Both can also be called without a claim. This file only builds their arguments and parses their
+ * replies, which the scripts list. Terms:
+ *
+ *   lane, group  a list of jobs that wait for the same limits
+ *   arrival      the number of jobs that have newly joined such a list
+ *   admission    makes the first jobs of such a list ready
+ *   move         puts a waiting job into another lane or position
+ *   message      opaque data that is appended to the journal
+ *   route        a store-wide entry that maps a job id to its queue
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
+/* Reads from a reply when the coordinator must next run for a queue, and until when it is
+ * claimed. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter)
 {
     jobq_queue_status status = {.reported = true};
@@ -109,7 +119,7 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
         return rc;
 
     params->now_ms = jobq__redis_next_int(&iter);
-    params->busy = iter.array->count == 1;
+    params->busy = iter.array->count == 1; /* only the time: another process has the claim */
     params->entry_count = params->arrival_count = 0;
     if (params->busy)
         return 0;
@@ -122,7 +132,12 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
 /* ---- committing ------------------------------------------------------------------------------ */
 
 enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
-enum { FIXED_ARGS = 6, LIST_COUNT = 7, PUSH_ARGS = RDS_ITEM_ARGS + 1, ADMISSION_ARGS = 4 };
+enum {
+    COMMIT_FIXED_ARGS = 6,
+    LIST_LENGTH_ARGS = 7,
+    PUSH_ARGS = RDS_ITEM_ARGS + 1,
+    ADMISSION_ARGS = 4
+};
 
 static size_t count_deletions(const jobq_kv_commit *commit)
 {
@@ -133,6 +148,8 @@ static size_t count_deletions(const jobq_kv_commit *commit)
     return count;
 }
 
+/* Adds two lists, each preceded by its number of arguments: the keys to set with their values, and
+ * the keys to delete (the writes without a value). */
 static void add_writes(rds_conn *conn, const jobq_kv_commit *commit, size_t deletions)
 {
     jobq__redis_add_int(conn, 2 * (int64_t)(commit->write_count - deletions));
@@ -171,15 +188,18 @@ static void add_move(rds_conn *conn, const jobq_move *move)
 static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
 {
     const size_t deletions = count_deletions(commit);
+    /* A full server must still accept commits that advance stored jobs, or it could never drain.
+     * Commits with a claim are of that kind, unless they add jobs that need capacity. */
     const bool is_allowed_at_maxmemory =
         (commit->claim != 0 && !commit->must_fit) || commit->helps_to_drain;
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(
-        store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
-        FIXED_ARGS + LIST_COUNT + 2 * commit->write_count - deletions + commit->entry_count +
-            2 * commit->arrival_count + commit->message_count + PUSH_ARGS * commit->push_count +
-            ADMISSION_ARGS * commit->admission_count + RDS_MOVE_ARGS * commit->move_count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
+                             COMMIT_FIXED_ARGS + LIST_LENGTH_ARGS + 2 * commit->write_count -
+                                 deletions + commit->entry_count + 2 * commit->arrival_count +
+                                 commit->message_count + PUSH_ARGS * commit->push_count +
+                                 ADMISSION_ARGS * commit->admission_count +
+                                 RDS_MOVE_ARGS * commit->move_count);
     jobq__redis_add_int(conn, commit->claim);
     jobq__redis_add_int(conn, commit->wake_at_ms);
     jobq__redis_add_int(conn, commit->flags);
@@ -249,6 +269,8 @@ static bool has_delayed_pushes(const jobq_kv_commit *commit)
     return false;
 }
 
+/* Runs kv_commit.lua. Returns 0 with the outcome in commit->result, or an error. On a Cluster, it
+ * returns RDS_NOT_STORED if the queue is new and the caller has not `registered` it. */
 static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
 {
     rds_reply *replies[2];
@@ -261,7 +283,7 @@ static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
     return rc ? rc : read_commit_reply(store, replies[0], commit);
 }
 
-/* A job id that lacks the hash of its queue's name needs a route (routes.c). */
+/* Whether a pushed job needs a route, because its id lacks the hash of its queue's name. */
 static bool needs_routes(const jobq_kv_commit *commit)
 {
     for (size_t i = 0; i < commit->push_count; i++)
@@ -270,7 +292,8 @@ static bool needs_routes(const jobq_kv_commit *commit)
     return false;
 }
 
-/* On a Cluster the script cannot write the store-wide keys that list the queues and the routes. */
+/* Adds the queue to the list of queues, stores the routes, and then commits. On a Cluster the
+ * commit script cannot write these store-wide keys itself. */
 static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
 {
     int rc;
@@ -284,16 +307,21 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
     return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }
 
-/* A single server replicates the commits of all queues in order, but each master of a Cluster fails
- * over by itself. A worker waits for less time than a push, because it starts no jobs meanwhile and
- * a later round tries again. */
-static int replicate_commit(rds_store *store, jobq_kv_commit *commit)
+/* Waits for replicas to acknowledge the commit, as commit->replicas requests:
+ *
+ *   LIKE_PUSH            Waits as long as a push does, and fails on a timeout.
+ *   BEFORE_OTHER_QUEUES  Later commits to other queues depend on this one. Only a Cluster, whose
+ *                        masters fail over separately, could keep those and lose this one. The
+ *                        wait is short, because the worker starts no jobs meanwhile. A failure
+ *                        only sets `unreplicated`, and the coordinator tries again later. */
+static int wait_for_commit_replicas(rds_store *store, jobq_kv_commit *commit)
 {
     enum { WORKER_WAIT_DIVISOR = 20 };
     const int64_t timeout_ms = store->config->read_timeout_ms;
 
     if (commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
-        return jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / 2);
+        return jobq__redis_wait_for_replicas(store, commit->queue,
+                                             jobq__redis_replica_timeout_ms(store));
     if (commit->replicas == JOBQ_REPLICAS_BEFORE_OTHER_QUEUES && store->cluster &&
         jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / WORKER_WAIT_DIVISOR) < 0) {
         commit->unreplicated = true;
@@ -318,7 +346,7 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
     }
 
     if (rc == 0 && commit->result == 0 && store->wait_replicas > 0)
-        rc = replicate_commit(store, commit);
+        rc = wait_for_commit_replicas(store, commit);
     if (rc == 0 && commit->result == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
         return jobq__redis_confirm_master(store);
     return rc;

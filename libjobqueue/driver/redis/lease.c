@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Renews and ends worker leases, and lists a worker's reserved jobs. A worker has a separate lease
- * in each of its queues, because on a Cluster the queues may be on different servers.
+ * Renews and ends worker leases, and lists a worker's reserved jobs. A lease is the time for which
+ * a worker may keep its jobs without a heartbeat. A worker has a separate lease in each of its
+ * queues, because on a Cluster the queues may be on different servers. Those queues are listed in
+ * the Redis set :worker_queues:ID, and in memory in store->local.queues.
  *
- * The running list names the reserved jobs that the worker has started. If the lease expires, these
- * jobs count as crashed.
+ * A token identifies one delivery of a job. The running list has the tokens of the reserved jobs
+ * that the worker has started. If the lease expires, these jobs count as crashed.
+ *
+ * jobq__redis_visit_queues() runs a script on each queue in one round trip, with one callback that
+ * adds the script and one that reads its reply.
  */
 #include "driver/redis/exchange.h"
 #include "driver/watch.h"
@@ -13,7 +18,7 @@
 /* ---- the running list ------------------------------------------------------------------------ */
 
 /* Appends the tokens that belong to `queue` to the scratch buffer, as rescue.lua reads them. */
-static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
+static void append_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
                           jobq_slice queue)
 {
     const uint32_t hash = jobq__redis_queue_hash(queue);
@@ -22,13 +27,16 @@ static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size
         rds_token token = jobq__redis_token_parts(tokens[i]);
 
         if (token.queue_hash == hash)
-            jobq__buf_addf(&store->scratch, "%d:%llu-%llu:%u ", token.priority,
+            jobq__buf_addf(&store->scratch, "%d:%llu-%llu:%u ", token.stream,
                            (unsigned long long)token.entry.ms, (unsigned long long)token.entry.seq,
                            token.deliveries);
     }
 }
 
-size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *exchange, bool *complete_out)
+/* Pipelines set_running.lua for each queue that has jobs of the running list, and returns the
+ * number of scripts. *complete_out is true if the list is not empty and they cover all of it. */
+size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
+                                   bool *complete_out)
 {
     const rds_names *queues = &store->local.queues;
     size_t scripts = 0, covered = 0;
@@ -45,12 +53,12 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *exchange, 
         jobq__redis_begin_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, /* argc */ 2);
         jobq__redis_add_slice(&store->conn, exchange->worker);
         jobq__buf_reset(&store->scratch);
-        format_tokens(store, exchange->running, exchange->running_count, queue);
+        append_tokens(store, exchange->running, exchange->running_count, queue);
         /* Jobs whose outcome is sent in this pipeline stay listed. The pipeline is not atomic, so
          * this script may succeed although storing the outcome fails. */
         for (size_t i = 0; i < exchange->settle_count; i++)
             if (exchange->settle[i].op != JOBQ_OP_REQUEUE)
-                format_tokens(store, &exchange->settle[i].token, 1, queue);
+                append_tokens(store, &exchange->settle[i].token, 1, queue);
         jobq__redis_add_buf(&store->conn, &store->scratch);
         scripts++;
     }
@@ -60,6 +68,8 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *exchange, 
 
 /* ---- the queues of a worker ------------------------------------------------------------------ */
 
+/* Pipelines a script that adds store->local.queues to :worker_queues:ID, and schedules a check of
+ * those queues for when the lease would expire. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms)
 {
     const rds_names *queues = &store->local.queues;
@@ -82,8 +92,8 @@ static void add_worker_command(rds_store *store, const char *command, const char
     jobq__redis_add_buf(&store->conn, key);
 }
 
-/* Adds the queues in which another connection reserved jobs for this worker, for example before the
- * worker's fetching process (the dispatcher) was restarted. */
+/* Adds :worker_queues:ID to store->local.queues. Another connection may have reserved jobs for this
+ * worker, for example before the worker's fetching process was restarted. */
 static int load_worker_queues(rds_store *store, jobq_slice worker)
 {
     rds_reply *reply;
@@ -98,6 +108,8 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
 
 /* ---- renewing -------------------------------------------------------------------------------- */
 
+/* Pipelines the update of what monitoring shows about the worker. Without a host, the stored
+ * description is kept. */
 static void add_worker_description(rds_store *store, const jobq_renewal *renewal)
 {
     enum { LEASE_ARGS = 3, DESCRIPTION_ARGS = 8 };
@@ -134,7 +146,7 @@ static void add_renew_script(const rds_visit *visit)
     jobq__redis_add_slice(&visit->store->conn, renewal->worker);
     jobq__redis_add_int(&visit->store->conn, renewal->lease_ms);
     jobq__buf_reset(&visit->store->scratch);
-    format_tokens(visit->store, renewal->running, renewal->running_count, visit->queues[0]);
+    append_tokens(visit->store, renewal->running, renewal->running_count, visit->queues[0]);
     jobq__redis_add_buf(&visit->store->conn, &visit->store->scratch);
 }
 
@@ -147,7 +159,7 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
     state->renewal->now_ms = jobq__redis_next_bounded(&iter);
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
     state->renewal->reserved = 0;
-    store->schedule_overdue = replies[1]->integer != 0;
+    store->maintenance_overdue = replies[1]->integer != 0;
 }
 
 /* Reads the reply of renew.lua, which lists its four values. The first one, the time, is
@@ -165,6 +177,7 @@ static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
     return has_lease ? jobq__redis_track_queues(visit->store, visit->queues, visit->count) : 0;
 }
 
+/* Extends the lease in every queue. Returns JOBQ_ELEASE if it had expired and jobs were lost. */
 int jobq__redis_renew(void *handle, jobq_renewal *renewal)
 {
     static const rds_visitor visitor = {.add_script = add_renew_script,
@@ -191,7 +204,7 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
         return rc;
 
     worker->knows_all_queues = true;
-    worker->recorded_queues = queues->count;
+    worker->stored_queue_count = queues->count;
     worker->lease_ms = renewal->lease_ms;
     worker->until_ms = renewal->now_ms + renewal->lease_ms;
     return state.expired ? jobq__error_lease_expired("redis", renewal->worker) : 0;
@@ -222,7 +235,7 @@ static int read_deregister_reply(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
-static int deregister(rds_store *store, jobq_slice worker)
+static int delete_worker_keys(rds_store *store, jobq_slice worker)
 {
     jobq__redis_begin_command(&store->conn, "ZREM", 2);
     jobq__redis_add_buf(&store->conn, jobq__redis_prefix_key(store, ":workers"));
@@ -233,8 +246,9 @@ static int deregister(rds_store *store, jobq_slice worker)
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-/* If the worker still has reserved jobs in any queue, all its records are kept. Records in queues
- * that this handle does not know are left to expire. */
+/* Deletes a worker's leases and description, unless it still has reserved jobs in any queue. A dry
+ * run over all queues checks that first. Leases in queues that this handle does not know are left
+ * to expire. */
 int jobq__redis_deregister(void *handle, jobq_slice worker)
 {
     static const rds_visitor visitor = {.add_script = add_deregister_script,
@@ -256,7 +270,7 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
         return rc;
     if (local) /* a later reservation starts a new lease */
         local->lease_ms = local->until_ms = 0;
-    return deregister(store, worker);
+    return delete_worker_keys(store, worker);
 }
 
 static bool is_idle(const jobq_watch *watch, jobq_slice queue)
@@ -266,15 +280,17 @@ static bool is_idle(const jobq_watch *watch, jobq_slice queue)
     return i < watch->count && !watch->has_work[i];
 }
 
+/* Ends the lease in each queue in which `watch` found no work and the worker has no jobs. A worker
+ * that serves many queues thus renews only the leases that it needs. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {
     const rds_names *queues = &store->local.queues;
-    bool *leaves = RDS_NEW_ARRAY(store, bool, queues->count);
+    bool *has_left = RDS_NEW_ARRAY(store, bool, queues->count);
     rds_reply **has_jobs;
     size_t next_reply = 0;
     int rc;
 
-    if (!leaves)
+    if (!has_left)
         return jobq__error_nomem();
 
     for (size_t i = 0; i < queues->count; i++) {
@@ -283,7 +299,7 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
         jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, &queues->names[i], 1, /* argc */ 3);
         jobq__redis_add_slice(&store->conn, watch->worker);
         jobq__redis_add_int(&store->conn, /* dry run */ false);
-        jobq__redis_add_int(&store->conn, /* rescued jobs count */ true);
+        jobq__redis_add_int(&store->conn, /* keep a lease whose expiry is unreported */ true);
     }
     rc = jobq__redis_flush(store, &has_jobs, RDS_IDEMPOTENT);
     if (rc < 0)
@@ -291,11 +307,11 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 
     for (size_t i = 0; i < queues->count; i++)
         if (is_idle(watch, queues->names[i]))
-            leaves[i] = has_jobs[next_reply++]->integer == 0;
+            has_left[i] = has_jobs[next_reply++]->integer == 0;
 
     /* This runs backwards, because the last queue takes the place of a removed one. */
     for (size_t i = queues->count; i-- > 0;) {
-        if (!leaves[i])
+        if (!has_left[i])
             continue;
         add_worker_command(store, "SREM", ":worker_queues:", watch->worker, /* argc */ 2);
         jobq__redis_add_slice(&store->conn, queues->names[i]);
@@ -306,13 +322,14 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 
 /* ---- listing reserved jobs ------------------------------------------------------------------- */
 
+/* Adds the next job in the reply of list_reserved.lua to `out`. */
 static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
 {
     jobq_record *record = jobq_batch_add(out);
     rds_token token = {.queue_hash = jobq__redis_queue_hash(queue)};
     jobq_slice entry, id;
 
-    token.priority = (uint8_t)jobq__redis_next_int(iter);
+    token.stream = (uint8_t)jobq__redis_next_int(iter);
     entry = jobq__redis_next_string(iter);
     token.deliveries = (uint32_t)jobq__redis_next_int(iter);
     id = jobq__redis_next_string(iter);
@@ -328,7 +345,7 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     record->token = jobq__redis_token(&token);
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
-    record->priority = token.priority % RDS_PRIORITIES;
+    record->priority = token.stream % RDS_PRIORITIES;
     record->state = JOBQ_RESERVED;
     return record->id.p && record->queue.p ? 0 : jobq__error_nomem();
 }

@@ -2,6 +2,11 @@
  *
  * Finds and lists jobs without reserving them. scripts/includes/job_info.lua defines the reply
  * format. A cursor is the position of the last job returned.
+ *
+ * A page is the reply of one script call. Dead jobs can be listed across queues, which may take
+ * several calls, whose pages are then merged newest first. A script scans only a limited number of
+ * dead jobs. If it stops early, its page ends with a bare cursor, from which the next round trip
+ * continues.
  */
 #include <string.h>
 
@@ -26,7 +31,8 @@ static bool copy_details(const rds_details *details, jobq_batch *out, jobq_recor
     return jobq__batch_copy_slice(out, &record->error, details->error);
 }
 
-/* record->error is the stored field on entry. */
+/* Replaces record->error, which holds the compressed error and history (details.c), with the
+ * decoded error, and sets record->history. `history` has the entries that were added later. */
 static int read_details(jobq_slice history, jobq_batch *out, jobq_record *record)
 {
     jobq__buf buffer = {0};
@@ -38,7 +44,8 @@ static int read_details(jobq_slice history, jobq_batch *out, jobq_record *record
     return ok ? 0 : jobq__error_nomem();
 }
 
-/* A one-byte prefix distinguishes an empty value from an absent one. */
+/* Copies a value that may be absent. The scripts send "" for an absent value, and otherwise put one
+ * byte before it. */
 static int read_optional_string(jobq_slice string, jobq_batch *out, jobq_slice *to)
 {
     if (string.n == 0)
@@ -47,6 +54,7 @@ static int read_optional_string(jobq_slice string, jobq_batch *out, jobq_slice *
     return to->p ? 0 : jobq__error_nomem();
 }
 
+/* Adds the job that `reply` describes to `out`, and points *cursor to its position. */
 static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out,
                          jobq_slice *cursor)
 {
@@ -54,7 +62,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     rds_iter iter = {reply, 0};
     rds_stored_job stored = {0};
     jobq_slice id, queue, worker, error, history, result, awaited;
-    int64_t lease_expires_at, record_time;
+    int64_t lease_expires_at, state_value;
     uint8_t flags;
     int rc;
 
@@ -72,7 +80,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     lease_expires_at = jobq__redis_next_int(&iter);
     stored.meta = jobq__redis_next_string(&iter);
     record->reason = (uint8_t)jobq__redis_next_int(&iter);
-    record_time = jobq__redis_next_int(&iter);
+    state_value = jobq__redis_next_int(&iter);
     stored.job = jobq__redis_next_string(&iter);
     stored.rescue_counters = jobq__redis_next_string(&iter);
     error = jobq__redis_next_string(&iter);
@@ -84,9 +92,13 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     awaited = jobq__redis_next_string(&iter);
     record->omitted_bytes = (uint32_t)jobq__redis_next_int(&iter);
 
+    /* `awaited` is present if values such as signals are attached to the job. After its one-byte
+     * prefix comes the key of the value that the job is waiting for, if any. */
     stored.has_attachments = awaited.n > 0;
-    record->goes_first = record->state == JOBQ_BLOCKED && record_time; /* see records.lua */
-    record->died_at_ms = record->state == JOBQ_DEAD ? record_time : 0;
+    /* For a dead job, state_value is its time of death. For a job that is blocked by a limit, it
+     * says whether the job is ahead of the others that wait. */
+    record->goes_first = record->state == JOBQ_BLOCKED && state_value;
+    record->died_at_ms = record->state == JOBQ_DEAD ? state_value : 0;
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
     rc = record->id.p && record->queue.p
@@ -110,7 +122,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
 typedef struct {
     jobq_slice id;
     jobq_batch *out;
-    bool omits_large, is_in_any_queue, found;
+    bool omits_large, searches_all_queues, found;
 } find_state;
 
 static void add_find_script(const rds_visit *visit)
@@ -122,7 +134,7 @@ static void add_find_script(const rds_visit *visit)
     jobq__redis_add_slice(&visit->store->conn, state->id);
     jobq__redis_add_int(&visit->store->conn,
                         state->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
-    jobq__redis_add_int(&visit->store->conn, state->is_in_any_queue);
+    jobq__redis_add_int(&visit->store->conn, state->searches_all_queues);
 }
 
 static int read_find(const rds_visit *visit, const rds_reply *reply)
@@ -142,7 +154,7 @@ int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_la
     static const rds_visitor visitor = {
         .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
     find_state state = {
-        .id = id, .out = out, .omits_large = omits_large, .is_in_any_queue = !queue.p};
+        .id = id, .out = out, .omits_large = omits_large, .searches_all_queues = !queue.p};
     rds_routes routes = {.queues = {&queue, 1}};
     int rc = jobq__redis_begin_operation(store);
 
@@ -154,7 +166,7 @@ int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_la
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* A cursor is "number.number.string", or "number.string" for dead jobs. */
+/* Checks the syntax of a cursor: "number.number.string", or "number.string" for dead jobs. */
 static bool is_cursor(jobq_slice string, int number_count)
 {
     const char *p = string.p, *end = p + string.n;
@@ -174,15 +186,16 @@ static bool is_cursor(jobq_slice string, int number_count)
 typedef struct {
     jobq_list_params *params;
     size_t returned;
-    jobq_slice after;                /* cursor to continue from */
-    const rds_reply **pages;         /* replies of the current round trip */
-    size_t *positions, count, limit; /* position in each page; number of pages; page size */
-    bool more;                       /* a job beyond the requested limit was seen */
-    bool scan_complete;              /* false if a script stopped at its scan limit */
-} page_state;
+    jobq_slice after;        /* cursor to continue from */
+    const rds_reply **pages; /* replies of the current round trip */
+    size_t *positions;       /* index of the next item in each page */
+    size_t page_count, page_size;
+    bool more;          /* a job beyond the requested limit was seen */
+    bool scan_complete; /* false if a script stopped at its scan limit */
+} list_state;
 
 /* Adds the three arguments that list.lua and list_dead.lua share. */
-static void add_page_args(rds_conn *conn, const page_state *state)
+static void add_page_args(rds_conn *conn, const list_state *state)
 {
     int form = RDS_FORM_WHOLE;
 
@@ -190,14 +203,14 @@ static void add_page_args(rds_conn *conn, const page_state *state)
         form = RDS_FORM_KEYS_ONLY;
     else if (state->params->omits_large)
         form = RDS_FORM_WITHOUT_LARGE;
-    jobq__redis_add_int(conn, (int64_t)state->limit);
+    jobq__redis_add_int(conn, (int64_t)state->page_size);
     jobq__redis_add_int(conn, form);
     jobq__redis_add_slice(conn, state->after);
 }
 
 static void add_page_script(const rds_visit *visit)
 {
-    const page_state *state = visit->context;
+    const list_state *state = visit->context;
     const jobq_list_params *params = state->params;
     rds_conn *conn = &visit->store->conn;
 
@@ -219,16 +232,16 @@ static void add_page_script(const rds_visit *visit)
 
 static int collect_page(const rds_visit *visit, const rds_reply *reply)
 {
-    page_state *state = visit->context;
+    list_state *state = visit->context;
 
-    state->positions[state->count] = 0;
-    state->pages[state->count++] = reply;
+    state->positions[state->page_count] = 0;
+    state->pages[state->page_count++] = reply;
     return 0;
 }
 
-/* Returns the cursor of the page's next job, or the position at which the script stopped
- * scanning. */
-static jobq_slice next_cursor(const page_state *state, size_t page)
+/* Returns the cursor of the page's next job, or the position at which the script stopped scanning.
+ * Returns a NULL slice at the end of the page. */
+static jobq_slice next_cursor(const list_state *state, size_t page)
 {
     const rds_reply *item;
     rds_iter iter;
@@ -254,12 +267,12 @@ static bool sorts_before(jobq_slice a, jobq_slice b)
 }
 
 /* Returns the page whose next job sorts first, or -1 if all are consumed. */
-static int first_page(const page_state *state)
+static int page_with_next_job(const list_state *state)
 {
     jobq_slice best_cursor = {0};
     int best = -1;
 
-    for (size_t i = 0; i < state->count; i++) {
+    for (size_t i = 0; i < state->page_count; i++) {
         jobq_slice cursor = next_cursor(state, i);
 
         if (cursor.p && (best < 0 || sorts_before(cursor, best_cursor))) {
@@ -271,7 +284,7 @@ static int first_page(const page_state *state)
 }
 
 /* Adds a job to the result, and advances the cursors. */
-static int output_job(rds_store *store, page_state *state, const rds_reply *info)
+static int output_job(rds_store *store, list_state *state, const rds_reply *info)
 {
     jobq_list_params *params = state->params;
     jobq_slice cursor = {0};
@@ -288,10 +301,10 @@ static int output_job(rds_store *store, page_state *state, const rds_reply *info
 }
 
 /* Merges the pages of one round trip into the result. */
-static int read_pages(rds_store *store, page_state *state)
+static int merge_pages(rds_store *store, list_state *state)
 {
     state->scan_complete = true;
-    for (int page = first_page(state); page >= 0; page = first_page(state)) {
+    for (int page = page_with_next_job(state); page >= 0; page = page_with_next_job(state)) {
         const rds_reply *item = state->pages[page]->item[state->positions[page]++];
         int rc;
 
@@ -317,7 +330,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
                                         .read = collect_page,
                                         .multi_queue = true,
                                         .idempotency = RDS_IDEMPOTENT};
-    page_state state = {.params = params, .after = params->after};
+    list_state state = {.params = params, .after = params->after};
     int rc = 0;
 
     state.pages = RDS_NEW_ARRAY(store, rds_reply *, queues->count);
@@ -326,11 +339,11 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
         return jobq__error_nomem();
 
     while (rc == 0 && !state.scan_complete && !state.more) {
-        state.count = 0;
+        state.page_count = 0;
         /* One extra job shows whether another page follows. */
-        state.limit = params->limit - state.returned + 1;
+        state.page_size = params->limit - state.returned + 1;
         rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
-        rc = rc ? rc : read_pages(store, &state);
+        rc = rc ? rc : merge_pages(store, &state);
     }
     if (rc == 0 && state.more)
         params->next = params->last;

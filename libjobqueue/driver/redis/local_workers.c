@@ -9,6 +9,8 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
+/* Finds a worker, or with `create` adds it, replacing the oldest one if the table is full. Returns
+ * NULL if it is not found or memory runs out. */
 rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool create)
 {
     rds_local_workers *local = &store->local;
@@ -58,16 +60,20 @@ int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t 
     return rc;
 }
 
+/* Forgets the queue at `index`. The last queue takes its place. */
 void jobq__redis_untrack_queue(rds_store *store, size_t index)
 {
     rds_local_workers *local = &store->local;
 
     jobq__free((void *)local->queues.names[index].p);
     local->queues.names[index] = local->queues.names[--local->queues.count];
-    store->direct.known = false; /* the next exchange must track its queues again */
+
+    /* These fields let reservations and renewals skip updating the list of queues, here and on
+     * the server. They are no longer valid. */
+    store->direct.known = false;
     for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++) {
         local->workers[i].knows_all_queues = false;
-        local->workers[i].recorded_queues = 0;
+        local->workers[i].stored_queue_count = 0;
     }
 }
 

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: promotes delayed jobs that are due, deletes expired jobs, and
- * rescues (makes ready again) the jobs of workers whose lease has expired.
+ * Periodic maintenance, which every worker runs in bounded steps: it promotes (makes ready) delayed
+ * jobs that are due, deletes expired jobs, and rescues (makes ready again) the jobs of workers
+ * whose lease has expired.
  *
- * A store handle maintains the queues that it reserves from. Other queues are visited only when
- * they are due in one of four schedules, which are store-wide sorted sets scored by time:
+ * A worker first maintains the queues that it reserves from. The remaining work is shared through
+ * four schedules, which are store-wide sorted sets scored by the time of the next check:
  *
  *   :queues         all queues; missing leases are restored, and an unused queue is deleted
  *   :due            queues with delayed jobs, expiring jobs or leases that may have expired
  *   :active_queues  queues with workers; a queue is removed when it has no workers left
  *   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone
+ *
+ * The worker claims the due members by postponing them for a minute, does their work, and then
+ * reschedules or removes them. If it dies in between, another worker claims them again.
  */
 #include <string.h>
 
@@ -27,11 +31,11 @@ typedef struct {
 
 typedef struct {
     jobq_maintenance *params;
-    due_queue *queues; /* in the store's arena */
+    due_queue *queues; /* those that have work now; in the store's arena */
     size_t count;
     int64_t due_in_ms; /* time until more work is due; -1 = none */
-    bool clock_read;
-    int64_t *next_ms; /* for each visited queue: when it is due next, 0 = never */
+    bool clock_read;   /* params->now_ms has been set from a reply */
+    int64_t *next_ms;  /* for each visited queue: when it is due next, 0 = never */
     size_t visited;
 } due_work;
 
@@ -45,7 +49,9 @@ static void add_due_script(const rds_visit *visit)
     jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
 }
 
-static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
+/* Lowers due->due_in_ms to the time until `next_ms` (0 = never). It is kept as a duration, because
+ * the nodes of a Cluster have different clocks. */
+static void keep_earliest_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
 {
     int64_t remaining = next_ms > now_ms ? next_ms - now_ms : 0;
 
@@ -70,7 +76,7 @@ static int read_due(const rds_visit *visit, const rds_reply *reply)
         return jobq__redis_protocol_error(visit->store);
 
     now_ms = jobq__redis_next_bounded(&iter);
-    record_due_time(due, now_ms, jobq__redis_next_bounded(&iter));
+    keep_earliest_due_time(due, now_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
         rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
         const rds_reply *expired = fields[EXPIRED_WORKERS];
@@ -110,6 +116,8 @@ static size_t step_limit(const jobq_maintenance *params)
     return remaining < JOBS_PER_STEP ? remaining : JOBS_PER_STEP;
 }
 
+/* Sends the pipelined script, and sets *done to the number of jobs that it handled. Fewer jobs than
+ * requested mean that none are left. */
 static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
 {
     rds_reply *reply;
@@ -122,7 +130,7 @@ static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
     return 0;
 }
 
-static int promote(rds_store *store, jobq_maintenance *params, jobq_slice queue)
+static int promote_and_purge(rds_store *store, jobq_maintenance *params, jobq_slice queue)
 {
     size_t done = 0, requested = 0;
     int rc = 0;
@@ -175,13 +183,14 @@ static int run_due_work(rds_store *store, jobq_maintenance *params, const due_wo
 
     for (size_t i = 0; i < due->count && rc == 0; i++)
         if (due->queues[i].has_due_jobs)
-            rc = promote(store, params, due->queues[i].queue);
+            rc = promote_and_purge(store, params, due->queues[i].queue);
     for (size_t i = 0; i < due->count && rc == 0; i++)
         for (size_t k = 0; k < due->queues[i].expired.count && rc == 0; k++)
             rc = rescue_jobs(store, params, due->queues[i].queue, due->queues[i].expired.names[k]);
     return rc;
 }
 
+/* Does the work that is due in the queues, and then asks again to learn when more will be due. */
 static int maintain_queues(rds_store *store, const rds_names *queues, due_work *due)
 {
     jobq_maintenance *params = due->params;
@@ -198,7 +207,8 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
 
 /* ---- queues that this handle serves ---------------------------------------------------------- */
 
-/* A reserved job whose worker has no record has no lease that could expire. */
+/* Gives a lease to each worker that has reserved jobs but whose lease is missing from Redis.
+ * Without a lease that can expire, those jobs would never be rescued. */
 static int restore_leases(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
@@ -209,6 +219,8 @@ static int restore_leases(rds_store *store, const rds_names *queues)
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
+/* Maintains the queues that this handle reserves from. Every RESTORE_INTERVAL_MS it also repairs
+ * what Redis may have lost: their entries in the list of queues, and their leases. */
 static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -216,7 +228,8 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
     const rds_names *queues = &store->local.queues;
 
     if (params->allow_rescue && queues->count > 0 &&
-        (!store->restored_ms || now_ms - store->restored_ms >= RESTORE_INTERVAL_MS)) {
+        (!store->leases_restored_at_ms ||
+         now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS)) {
         int rc;
 
         jobq__redis_begin_register(store, queues->count);
@@ -225,7 +238,7 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
         rc = restore_leases(store, queues);
         if (rc < 0)
             return rc;
-        store->restored_ms = now_ms;
+        store->leases_restored_at_ms = now_ms;
     }
     return maintain_queues(store, queues, &due);
 }
@@ -241,19 +254,19 @@ typedef struct {
     rds_names members[SCHEDULE_COUNT];
 } claimed_members;
 
-static void delete_if_unused(rds_store *store, jobq_slice queue)
+static void add_delete_if_unused(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_DELETE_UNUSED_QUEUE, &queue, 1, /* argc */ 0);
 }
 
-static void check_workers(rds_store *store, jobq_slice queue)
+static void add_has_workers(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_command(&store->conn, "EXISTS", 1);
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":workers"));
 }
 
 /* `route` is the queue name, a newline and the job id. */
-static void check_route(rds_store *store, jobq_slice route)
+static void add_route_has_job(rds_store *store, jobq_slice route)
 {
     const jobq_slice queue = jobq__slice(route.p, strcspn(route.p, "\n"));
     const size_t id_at = queue.n < route.n ? queue.n + 1 : route.n;
@@ -265,13 +278,13 @@ static void check_route(rds_store *store, jobq_slice route)
 static const struct {
     const char *key;
     /* Pipelines a command that returns 0 if the member can be removed. */
-    void (*check)(rds_store *store, jobq_slice member);
-    int interval_ms;
+    void (*add_command)(rds_store *store, jobq_slice member);
+    int interval_ms; /* until the next check of a member that stays */
 } schedules[SCHEDULE_COUNT] = {
-    [QUEUES] = {":queues", delete_if_unused, HOUR_MS},
-    [DUE] = {":due", NULL, 0},
-    [ACTIVE_QUEUES] = {":active_queues", check_workers, MINUTE_MS},
-    [ROUTES] = {":route_checks", check_route, 6 * HOUR_MS},
+    [QUEUES] = {":queues", add_delete_if_unused, HOUR_MS},
+    [DUE] = {":due", NULL, 0}, /* handled by maintain_queues() */
+    [ACTIVE_QUEUES] = {":active_queues", add_has_workers, MINUTE_MS},
+    [ROUTES] = {":route_checks", add_route_has_job, 6 * HOUR_MS},
 };
 
 static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed_members *claimed)
@@ -292,8 +305,9 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    /* A worker that watches many queues (watch.c) ignores the next time in :due. It has timers for
-     * its own queues, and adds an entry there for almost every job. */
+    /* Wake up for the next member of :due, except in a worker that serves many queues (watch.c).
+     * That worker has its own timers, and adds a member for almost every job, so it would wake up
+     * constantly. */
     if (!store->watcher)
         params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
@@ -318,7 +332,7 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
         rc = maintain_queues(store, members, &due);
     } else {
         for (size_t i = 0; i < members->count; i++)
-            schedules[schedule].check(store, members->names[i]);
+            schedules[schedule].add_command(store, members->names[i]);
         rc = jobq__redis_flush(store, &in_use, RDS_IDEMPOTENT);
     }
     if (rc < 0)
@@ -328,7 +342,7 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
     jobq__redis_add_string(&store->conn, schedules[schedule].key);
     jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
     for (size_t i = 0; i < members->count; i++) {
-        int64_t next_ms = 0;
+        int64_t next_ms = 0; /* 0 removes the member */
 
         if (schedule == DUE)
             next_ms = due.next_ms[i];
@@ -363,7 +377,7 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *params)
         params->more = false;
         rc = 0;
     }
-    store->schedule_overdue = params->more;
+    store->maintenance_overdue = params->more;
     params->more |= params->handled >= params->limit;
     store->next_due_ms = params->next_due_ms;
     return rc;

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads waiting jobs without changing them, so that the coordinator (the code in each worker that
- * applies limits, fires schedules and advances flows) can decide which may run next. It reads
- * either the first jobs of lanes (lists of blocked jobs that wait for the same limits), or the
- * admitted jobs: those that the coordinator has made ready, and that no worker holds.
+ * Reads waiting jobs without changing them, so that the code that applies concurrency and rate
+ * limits can decide which may run next. Each range of a request selects one of these:
+ *
+ *   - with a lane (a list of jobs that wait for the same limits): the first jobs of that lane
+ *   - without a lane: jobs below a given priority that the limits have already allowed to run, but
+ *     that no worker has reserved yet
+ *
  * scripts/peek.lua describes the arguments and the reply.
  */
 #include "driver/redis/redis.h"
@@ -11,6 +14,8 @@
 
 enum { FIXED_ARGS = 2, ARGS_PER_RANGE = 2, VALUES_PER_JOB = 4 };
 
+/* Reads a job's four values: the encoded job, its metadata, its priority, and whether it goes ahead
+ * of the rest of its lane. The lane is stored in the job's `group` field. */
 static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
 {
     rds_stored_job stored = {.entry = jobq__slice_text("")};
@@ -66,6 +71,7 @@ int jobq__redis_peek(void *handle, jobq_peek *peek)
 
     jobq__redis_begin_script(store, RDS_SCRIPT_PEEK, &peek->queue, 1,
                              FIXED_ARGS + ARGS_PER_RANGE * peek->range_count);
+    /* Only a range without a lane has a priority bound, and such a range is always the only one. */
     jobq__redis_add_int(&store->conn, peek->ranges[0].below_priority);
     jobq__redis_add_int(&store->conn, peek->with_bodies);
     for (size_t i = 0; i < peek->range_count; i++) {

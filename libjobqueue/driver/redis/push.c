@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a batch of jobs with one script. At maxmemory Redis rejects the script's first write, so
- * it never stores part of a batch.
+ * Stores a batch of jobs ("items") with one script call, or on a Cluster with one per queue. At
+ * maxmemory Redis rejects a script's first write, so a call never stores only some of its jobs.
  *
- * Batches of ordinary jobs use push.lua, and all others push_checked.lua. A route is an entry that
- * maps a job id to its queue. Generated ids need none, because they contain a hash of the queue
- * name.
+ * push.lua is the fast path for ordinary jobs. push_checked.lua handles everything else, such as
+ * delays, unique keys and guards (the application's conditions for a push).
+ *
+ * A job must be findable by its id alone. An id that the library generated (`fresh_id`) normally
+ * contains a hash of the queue name, its tag. Any other id needs a route, an entry that maps it to
+ * its queue. To register is to store the routes and add the queue to the list of queues. On a
+ * single server the push script does that. On a Cluster those keys are in another hash slot, so the
+ * client registers first.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -18,15 +23,15 @@
 
 /* ---- ids on a Cluster ------------------------------------------------------------------------ */
 
-static bool has_generated_id(const jobq_push *item)
+static bool has_generated_tagged_id(const jobq_push *item)
 {
     return item->fresh_id && jobq__id_has_queue_tag(item->id, item->queue);
 }
 
-/* A job with a generated id needs no route, so one such job registers its queue for all. */
+/* Whether item i needs a route, or is the first item of its queue. */
 static bool needs_registration(const jobq_push *items, size_t i)
 {
-    if (!has_generated_id(&items[i]))
+    if (!has_generated_tagged_id(&items[i]))
         return true;
     for (size_t k = i; k-- > 0;)
         if (jobq__slice_equal(items[k].queue, items[i].queue))
@@ -46,14 +51,16 @@ static void add_registrations(rds_store *store, const jobq_push *items, size_t n
             jobq__redis_add_registration(store, items[i].queue, items[i].id);
 }
 
+/* Whether route i names another queue than the one to which its id is being pushed. */
 static bool is_in_other_queue(const rds_routes *routes, size_t i, jobq_push *const *custom)
 {
     return !jobq__slice_equal(custom[routes->id_index[i]]->queue, routes->queues.names[i]);
 }
 
-/* Registers the items' queues and routes, and rejects custom ids that exist in other queues. One
- * node does this for the whole Cluster, so jobs with generated ids must cost it nothing. */
-static int register_items(rds_store *store, jobq_push *items, size_t n)
+/* Registers the items, and sets the result JOBQ_EEXISTS for custom ids that exist in other queues.
+ * A route can be stale, so its queue is asked whether it still has the job. Generated ids are not
+ * looked up, because one node serves these lookups for the whole Cluster. */
+static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size_t n)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, n);
     jobq_push **custom = RDS_NEW_ARRAY(store, jobq_push *, n);
@@ -96,6 +103,8 @@ static void add_job(rds_store *store, const jobq_push *item)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
+/* Adds the RDS_ITEM_ARGS script arguments of one job (scripts/includes/push_item.lua).
+ * `may_replace` allows it to replace the job that has its unique key, if the push asks for that. */
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace)
 {
     rds_conn *conn = &store->conn;
@@ -118,9 +127,10 @@ void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_repl
 typedef struct {
     jobq_push **items;
     size_t count;
-} push_group;
+} push_call;
 
-/* The reply lists the items that were not simply inserted: position, result, job id. */
+/* Sets the items' results. The reply lists the items that were not simply inserted: position,
+ * result, job id. Returns 0, an error, or RDS_NOT_STORED if the queue must be registered first. */
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n)
 {
@@ -156,26 +166,26 @@ static bool share_script(const rds_store *store, const jobq_push *a, const jobq_
     return !store->cluster || jobq__slice_equal(a->queue, b->queue);
 }
 
-/* Groups the items that have not been rejected yet, preserving their order. The groups point into
- * `sorted`. Returns the number of groups. */
-static size_t group_items(const rds_store *store, jobq_push *items, size_t n, push_group *groups,
-                          jobq_push **sorted)
+/* Distributes the items that have not been rejected yet over script calls, preserving their order.
+ * The calls point into `sorted`. Returns the number of calls. */
+static size_t split_into_calls(const rds_store *store, jobq_push *items, size_t n, push_call *calls,
+                               jobq_push **sorted)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        size_t g = 0;
+        size_t c = 0;
 
-        while (g < count && !share_script(store, groups[g].items[0], &items[i]))
-            g++;
-        if (g < count || items[i].result != 0)
-            continue; /* the item is already in a group, or rejected */
+        while (c < count && !share_script(store, calls[c].items[0], &items[i]))
+            c++;
+        if (c < count || items[i].result != 0)
+            continue; /* the item is already in a call, or rejected */
 
-        groups[count++].items = sorted;
+        calls[count++].items = sorted;
         for (size_t k = i; k < n; k++)
             if (items[k].result == 0 && share_script(store, &items[i], &items[k]))
-                sorted[groups[g].count++] = &items[k];
-        sorted += groups[g].count;
+                sorted[calls[c].count++] = &items[k];
+        sorted += calls[c].count;
     }
     return count;
 }
@@ -185,62 +195,67 @@ static bool is_delayed(const jobq_push *item)
     return item->at_ms > 0 || item->delay_ms > 0;
 }
 
-static void add_groups(rds_store *store, const push_group *groups, size_t count, bool registered)
+/* Pipelines the push scripts, followed by at most one further command for each. */
+static void add_calls(rds_store *store, const push_call *calls, size_t count, bool registered)
 {
-    for (size_t g = 0; g < count; g++)
-        jobq__redis_add_checked_push(store, groups[g].items, groups[g].count, registered);
+    for (size_t c = 0; c < count; c++)
+        jobq__redis_add_checked_push(store, calls[c].items, calls[c].count, registered);
     /* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */
-    for (size_t g = 0; g < count && store->cluster; g++)
-        for (size_t i = 0; i < groups[g].count; i++)
-            if (is_delayed(groups[g].items[i]) ||
-                groups[g].items[i]->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
-                jobq__redis_schedule_maintenance(store, groups[g].items[i]->queue);
+    for (size_t c = 0; c < count && store->cluster; c++)
+        for (size_t i = 0; i < calls[c].count; i++)
+            if (is_delayed(calls[c].items[i]) ||
+                calls[c].items[i]->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
+                jobq__redis_schedule_maintenance(store, calls[c].items[i]->queue);
                 break;
             }
 }
 
+/* Stores the items with push_checked.lua. On a Cluster, returns RDS_NOT_STORED if the queue is new
+ * and the caller has not `registered` it. */
 static int push_checked(rds_store *store, jobq_push *items, size_t n, bool registered)
 {
-    push_group *groups = RDS_NEW_ARRAY(store, push_group, n);
-    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n); /* two scripts per group */
+    push_call *calls = RDS_NEW_ARRAY(store, push_call, n);
+    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n); /* see add_calls() */
     jobq_push **sorted = RDS_NEW_ARRAY(store, jobq_push *, n);
-    size_t count, stored_groups = 0;
+    size_t count, successful_calls = 0;
     int rc, first_error = 0;
 
-    if (!groups || !replies || !sorted)
+    if (!calls || !replies || !sorted)
         return jobq__error_nomem();
 
-    count = group_items(store, items, n, groups, sorted);
+    count = split_into_calls(store, items, n, calls, sorted);
     if (count == 0)
         return 0;
 
-    add_groups(store, groups, count, registered);
+    add_calls(store, calls, count, registered);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
-    for (size_t g = 0; g < count && rc == 0; g++) {
+    for (size_t c = 0; c < count && rc == 0; c++) {
         int result =
-            jobq__redis_read_push_results(store, replies[g], groups[g].items, groups[g].count);
+            jobq__redis_read_push_results(store, replies[c], calls[c].items, calls[c].count);
 
-        stored_groups += result == 0;
+        successful_calls += result == 0;
         first_error = first_error ? first_error : result;
     }
-    if (rc == 0 && first_error && stored_groups)
+    if (rc == 0 && first_error && successful_calls)
         return jobq__redis_unknown_outcome(PARTLY_STORED);
     return rc ? rc : first_error;
 }
 
 /* ---- ordinary jobs --------------------------------------------------------------------------- */
 
-/* All items have generated ids and go to one queue. */
-static bool need_no_routes(const jobq_push *items, size_t n)
+/* Whether all items go to one queue, and have generated ids with its tag. */
+static bool are_tagged_for_one_queue(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (!has_generated_id(&items[i]) || !jobq__slice_equal(items[i].queue, items[0].queue))
+        if (!has_generated_tagged_id(&items[i]) ||
+            !jobq__slice_equal(items[i].queue, items[0].queue))
             return false;
     return true;
 }
 
-/* All items have custom ids and go to one queue. push.lua checks such ids together, and leaves the
- * batch to push_checked.lua if one may be in use. A single job would gain nothing from that. */
+/* Whether push.lua can take a batch of custom ids, which requires one queue on a single server. It
+ * checks them all at once, and stores nothing if one may be in use. A single job would gain nothing
+ * from that. */
 static bool can_check_ids_together(const rds_store *store, const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -250,8 +265,8 @@ static bool can_check_ids_together(const rds_store *store, const jobq_push *item
 }
 
 /* Whether push.lua can store the items: they use none of the features that it lacks, have the same
- * priority, and either all or none have a group. */
-static bool need_no_checks(const jobq_push *items, size_t n)
+ * priority, and either all or none have a group (are subject to a limit). */
+static bool are_ordinary(const jobq_push *items, size_t n)
 {
     for (const jobq_push *item = items; item < items + n; item++) {
         if (item->unique.p || item->guard || is_delayed(item) || item->body.n > RDS_LARGE_JOB_SIZE)
@@ -263,6 +278,8 @@ static bool need_no_checks(const jobq_push *items, size_t n)
     return true;
 }
 
+/* Stores the items with push.lua, which replies with the number that fit into the queue. Returns 0,
+ * an error, or RDS_NOT_STORED if push_checked.lua must take over. */
 static int push_plain(rds_store *store, jobq_push *items, size_t n)
 {
     rds_reply *reply;
@@ -304,7 +321,7 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i += step) {
-        rc = register_items(store, &items[i], step);
+        rc = register_and_reject_used_ids(store, &items[i], step);
         rc = rc ? rc : push_checked(store, &items[i], step, /* registered */ true);
         if (rc < 0 && i > 0)
             rc = jobq__redis_unknown_outcome(PARTLY_STORED);
@@ -312,7 +329,9 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* WAIT covers the replication stream only up to the connection's last write. A repeated push that
+/* Waits until enough replicas have the writes to the queue's server, or returns JOBQ_EUNKNOWN.
+ *
+ * WAIT covers the replication stream only up to the connection's last write. A repeated push that
  * found its id already stored has written nothing, so WAIT could succeed before the job is
  * replicated. A dummy write before each WAIT prevents that. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms)
@@ -348,20 +367,20 @@ static int wait_for_all_replicas(rds_store *store, const jobq_push *items, size_
     for (size_t i = 0; i < n && rc == 0; i++)
         if (i == 0 || !share_script(store, &items[i], &items[i - 1]))
             rc = jobq__redis_wait_for_replicas(store, items[i].queue,
-                                               store->config->read_timeout_ms / 2);
+                                               jobq__redis_replica_timeout_ms(store));
     return rc;
 }
 
-/* Uses the cheapest way that applies. Each shortcut returns RDS_NOT_STORED if it finds that the
- * queue or stream is new, or that an id may be in use. */
+/* Tries a single script call without registering first. If that does not apply or returns
+ * RDS_NOT_STORED, falls back to the general way. */
 static int store_items(rds_store *store, jobq_push *items, size_t n)
 {
-    const bool needs_routes = !need_no_routes(items, n);
+    const bool are_tagged = are_tagged_for_one_queue(items, n);
     int rc = RDS_NOT_STORED;
 
-    if ((!needs_routes || can_check_ids_together(store, items, n)) && need_no_checks(items, n))
+    if ((are_tagged || can_check_ids_together(store, items, n)) && are_ordinary(items, n))
         rc = push_plain(store, items, n);
-    else if (!needs_routes)
+    else if (are_tagged)
         rc = push_checked(store, items, n, /* registered */ false);
     if (rc != RDS_NOT_STORED)
         return rc;

@@ -14,6 +14,7 @@ int jobq__redis_copy_slice(jobq__arena *arena, jobq_slice from, jobq_slice *to)
     return to->p ? 0 : jobq__error_nomem();
 }
 
+/* Copies an array reply into the store's arena, where it outlives the next round trip. */
 int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *out)
 {
     rds_iter iter = {list, 0};
@@ -27,6 +28,7 @@ int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *o
     return rc;
 }
 
+/* Reads the queue names in a store-wide sorted set, such as ":queues". */
 int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out)
 {
     rds_reply *reply;
@@ -38,12 +40,15 @@ int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *
     return rc ? rc : jobq__redis_copy_names(store, reply, out);
 }
 
+/* Runs a script on all the queues. A visit is one call of it, for one or several queues:
+ * visitor->add_script pipelines the call, and visitor->read receives its reply. Commands that were
+ * already pipelined are sent too, and their replies go to visitor->read_earlier. */
 int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const rds_names *queues,
                              void *context)
 {
-    const size_t step = visitor->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
+    const size_t queues_per_call = visitor->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
     const size_t earlier_commands = store->conn.commands;
-    const size_t scripts = (queues->count + step - 1) / step;
+    const size_t scripts = (queues->count + queues_per_call - 1) / queues_per_call;
     rds_visit *visits = RDS_NEW_ARRAY(store, rds_visit, scripts);
     rds_reply **replies;
     int rc;
@@ -52,10 +57,10 @@ int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const
         return jobq__error_nomem();
 
     for (size_t i = 0; i < scripts; i++) {
-        const size_t remaining = queues->count - i * step;
+        const size_t remaining = queues->count - i * queues_per_call;
 
-        visits[i] = (rds_visit){store, queues->names + i * step,
-                                remaining < step ? remaining : step, context};
+        visits[i] = (rds_visit){store, queues->names + i * queues_per_call,
+                                remaining < queues_per_call ? remaining : queues_per_call, context};
         visitor->add_script(&visits[i]);
     }
     rc = jobq__redis_flush(store, &replies, visitor->idempotency);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal interface of the Redis driver. Jobs are stored in streams, one per queue and priority,
+ * Internal interface of the Redis driver. Jobs are stored in streams, two per queue and priority,
  * each with one consumer group; doc/operations/redis.md lists the keys. Operations that must be
  * atomic are Lua scripts (scripts/). On a Cluster all keys of a queue are in one hash slot.
  *
@@ -13,8 +13,11 @@
  *   rescue           to make the jobs of a worker whose lease has expired ready again
  *   route            an entry that maps a job id to its queue
  *   control version  a counter that changes with every pause, resume, restart or cancel request
- *   coordinator      the code that applies limits, fires schedules and advances flows
- *   journal          a queue's log of job events, which the coordinator reads
+ *   lease            how long a worker may keep its jobs without a heartbeat; stored per queue
+ *   maintenance      periodic work: making delayed jobs ready, rescuing, deleting expired jobs
+ *   journal          a queue's log of job events, from which limits, batches and chains advance
+ *   stream number    the priority, plus RDS_PRIORITIES for jobs that have waited for a limit
+ *   store-wide key   a key that belongs to no queue; its name starts with "{prefix}"
  *   base key         "{prefix:queue}", the start of a queue's key names
  */
 #ifndef JOBQ_DRIVER_REDIS_H
@@ -46,7 +49,7 @@ typedef struct {
     size_t id_length;
     int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
     bool knows_all_queues;      /* the handle knows every queue in which the worker has jobs */
-    size_t recorded_queues;     /* how many of the handle's queues track_worker.lua stored */
+    size_t stored_queue_count;  /* how many of the handle's queues Redis lists for the worker */
 } rds_worker;
 
 /* The workers that use a handle, and the queues from which they have reserved jobs. */
@@ -59,10 +62,10 @@ typedef struct {
 
 /* The stream that the next exchange reads directly, with a plain XREADGROUP instead of a script. */
 typedef struct {
-    bool known;
+    bool known;   /* a stream has been chosen */
     size_t queue; /* index into the caller's list of queues */
-    uint8_t priority;
-    size_t queue_count;
+    uint8_t stream;
+    size_t queue_count; /* with queues_hash: identifies the list of queues */
     uint32_t queues_hash;
     int64_t body_bytes; /* mean body size in the last reservation */
     /* A direct read cannot limit bytes or let other jobs go first. It is not used while a queue
@@ -88,8 +91,8 @@ typedef struct {
     const jobq_driver_config *config;
     jobq__buf base;       /* "{prefix}" */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
-    rds_waiter *waiter;   /* wait.c */
-    rds_watcher *watcher; /* watch.c */
+    rds_waiter *waiter;   /* waits for jobs; NULL until used */
+    rds_watcher *watcher; /* the same for very many queues */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
     rds_tls_settings *tls;   /* NULL without TLS */
@@ -104,13 +107,19 @@ typedef struct {
     int64_t control_version;   /* as last read from the server */
     int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
-    bool schedule_overdue;               /* store-wide maintenance is behind schedule */
+    bool maintenance_overdue;            /* store-wide maintenance is behind schedule */
     rds_finished_reader finished_reader; /* wait_job.c */
-    int64_t restored_ms;                 /* monotonic time of restoring leases; 0 = never */
+    int64_t leases_restored_at_ms;       /* last repair of lost leases (monotonic); 0 = never */
     rds_script_hashes script_hashes;
     jobq__buf scratch;
     jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
+
+/* How long a write waits for replicas. WAIT must reply well before the read timeout. */
+static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *store)
+{
+    return store->config->read_timeout_ms / 2;
+}
 
 /* Allocates zeroed memory that lasts until the next operation. Returns NULL if memory runs out. */
 #define RDS_NEW_ARRAY(store, type, count) \
@@ -132,7 +141,8 @@ int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, job
                         int64_t deadline_ms);
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms);
-/* The two halves of jobq__redis_connect_to. In between, the caller waits for the request. */
+/* A non-blocking jobq__redis_connect_to: call handshake_start, jobq__redis_request_wait and then
+ * handshake_finish. */
 typedef struct {
     bool check_server;   /* set by the caller */
     size_t select_index; /* the position of SELECT in the request */
@@ -192,7 +202,7 @@ jobq__buf *jobq__redis_scratch(rds_store *store);
 jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix);
 jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
 /* These add an argument to the current command. */
-void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t priority);
+void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream);
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker);
 uint32_t jobq__redis_queue_hash(jobq_slice queue);
 
@@ -251,7 +261,8 @@ typedef struct {
 } rds_routed_call;
 /* Runs the script once for each queue of `routes`, which cannot be used again. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call);
-/* Pipelines register_queues.lua. The caller then adds `count` entries, with optional ids. */
+/* Pipelines a script that adds queues to the list of queues and stores routes. The caller then adds
+ * `count` registrations. One without an id registers only its queue. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
 /* Does both for a single entry. */
@@ -296,7 +307,7 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
 int jobq__redis_cluster_open(rds_store *store);
 void jobq__redis_cluster_free(rds_cluster *cluster);
 /* Loads the slot table if necessary. Masters are connected only when a command needs them. */
-int jobq__redis_cluster_ready(rds_store *store);
+int jobq__redis_ensure_slot_table(rds_store *store);
 /* Closes all connections and invalidates the slot table. */
 void jobq__redis_cluster_disconnect(rds_store *store);
 bool jobq__redis_cluster_is_up(const rds_store *store);
@@ -333,7 +344,8 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry);
 typedef struct {
     rds_entry_id entry;
     uint32_t deliveries, queue_hash;
-    uint8_t priority, flags;
+    uint8_t stream; /* the stream number */
+    uint8_t flags;  /* RDS_JOB_FLAGS, RDS_HAS_METADATA and RDS_RESCUED */
 } rds_token;
 jobq_lease_token jobq__redis_token(const rds_token *parts);
 rds_token jobq__redis_token_parts(jobq_lease_token token);
@@ -343,13 +355,13 @@ bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue);
 
 /* A job as it is stored. */
 typedef struct {
-    jobq_slice job, meta;
+    jobq_slice job, meta;       /* what was pushed, and what changes between attempts */
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
     jobq_slice entry;           /* entry id; empty unless the job is in a stream */
-    uint8_t priority;
-    int64_t deliveries;        /* of this stream entry, as counted by Redis */
-    jobq_slice cancel_request; /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
-    bool has_attachments;      /* even if `meta` does not say so */
+    uint8_t priority;           /* for a job in a stream, the stream number */
+    int64_t deliveries;         /* of this stream entry, as counted by Redis */
+    jobq_slice cancel_request;  /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
+    bool has_attachments;       /* even if `meta` does not say so */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
@@ -369,12 +381,12 @@ typedef struct {
     jobq_slice error, history[JOBQ__HISTORY_MAX];
     size_t history_count;
 } rds_details;
-/* Decodes a job's two fields of :detail. The result points into them and into `buffer`, which must
- * be empty. Returns 0 or JOBQ_ENOMEM. */
+/* Decodes a job's stored error and history. The result points into the two fields and into
+ * `buffer`, which must be empty. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
                              rds_details *out);
-/* Adds the settlement's error and history entry, and builds in the store's arena the error field
- * that replaces both fields. Returns 0 or JOBQ_ENOMEM. */
+/* Compresses the error and history entry of a new outcome together with the earlier history. The
+ * result is in the store's arena, and replaces both stored fields. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
                                  const jobq_settlement *settlement, jobq_slice *field_out);
 
@@ -394,14 +406,15 @@ int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t ti
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
 
-/* journal.c: reads the journal entries and the arrivals that kv_read.lua returns. */
+/* journal.c: decodes the journal entries and the arrivals (counts of the jobs that have newly begun
+ * to wait for a limit) that kv_read.lua returns. */
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params);
 /* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
 /* Encodes an entry, as the scripts do. */
 void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry);
-/* kv.c: reads the three values that scripts/includes/queue_status.lua returns. */
+/* kv.c: reads from a reply when a queue's limits, schedules or flows next need processing. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
 /* schema.c: parses the schema marker. The version is 0 if there is none. */

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the stream entries that a worker has reserved to job records. They come from reserve.lua
- * or from the "direct read", a plain XREADGROUP in the same pipeline. The direct read can return
- * more entries than the worker wants; this surplus is requeued. A worker has a separate lease in
- * each queue, and may hold jobs only where it has one.
+ * Converts the stream entries that a worker has reserved to job records, for exchange.c.
+ * `fetch->exchange` says how many jobs the worker wants, and its batch `out` receives them.
+ *
+ * The entries come from reserve.lua or from the "direct read", a plain XREADGROUP in the same
+ * pipeline. The direct read is sent before the script's result is known, so it can return jobs that
+ * the worker must not keep: more than it wants, or jobs of a queue in which it has no lease. These
+ * are the surplus, which is made ready again (requeued).
  */
 #include "driver/redis/exchange.h"
 
 #include "util/error.h"
 
-bool jobq__redis_is_full(const rds_fetch *fetch)
+bool jobq__redis_has_enough_jobs(const rds_fetch *fetch)
 {
     const jobq_exchange *exchange = fetch->exchange;
 
@@ -17,7 +20,8 @@ bool jobq__redis_is_full(const rds_fetch *fetch)
            (fetch->count > 0 && exchange->want_bytes > 0 && fetch->bytes >= exchange->want_bytes);
 }
 
-/* XREADGROUP's COUNT limits entries, not bytes, so it is estimated from recent job sizes. */
+/* Returns the COUNT of the direct read. XREADGROUP cannot limit bytes, so the worker's byte limit
+ * is converted to a number of jobs of the recent mean size. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
     const size_t mean_size = (size_t)jobq__max(fetch->store->direct.body_bytes, 1);
@@ -30,18 +34,19 @@ size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
-static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *stored)
+static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue, const rds_stored_job *stored,
+                                   bool has_lease)
 {
     jobq_exchange *exchange = fetch->exchange;
     rds_token token = {.deliveries = (uint32_t)stored->deliveries,
                        .queue_hash = jobq__redis_queue_hash(exchange->queues[queue]),
-                       .priority = stored->priority};
+                       .stream = stored->priority};
     jobq_record *record;
     int rc;
 
     if (!jobq__redis_parse_entry_id(stored->entry, &token.entry))
         return jobq__redis_protocol_error(fetch->store);
-    if (jobq__redis_is_full(fetch) || !fetch->has_lease) {
+    if (jobq__redis_has_enough_jobs(fetch) || !has_lease) {
         fetch->surplus[fetch->surplus_count++] = token;
         return 0;
     }
@@ -61,11 +66,14 @@ static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *st
     fetch->bytes += record->body.n;
     fetch->rescued_count += record->was_rescued;
     fetch->last_queue = queue;
-    fetch->last_priority = stored->priority;
+    fetch->last_stream = stored->priority;
     return record->queue.p ? 0 : jobq__error_nomem();
 }
 
-void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
+/* Keeps in fetch->due_ms the earliest time at which a server needs maintenance. `due_ms` (0 =
+ * never) and `now_ms` are on that server's clock. The first call sets the reference clock,
+ * fetch->now_ms. */
+void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
 {
     if (fetch->now_ms == 0)
         fetch->now_ms = now_ms;
@@ -76,8 +84,9 @@ void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
         fetch->due_ms = due_ms;
 }
 
-/* `now_ms` is the script's clock, which may be ahead of the one that the exchange reports. Work
- * that is due by the first must also be due by the second. */
+/* Reads when a queue's limits, schedules or flows next need processing. The worker compares that
+ * time with fetch->now_ms, which may be earlier than this script's `now_ms`. A time that has
+ * already passed is therefore lowered to fetch->now_ms, so that it does not seem to lie ahead. */
 static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int64_t now_ms)
 {
     jobq_queue_status status = jobq__redis_next_status(iter);
@@ -87,6 +96,8 @@ static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int
     return status;
 }
 
+/* Reads the reply of reserve.lua, whose header lists the values. The script gives the worker a
+ * lease in each queue from which it returns a job. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
@@ -97,13 +108,11 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         return jobq__redis_reply_error(fetch->store, reply);
 
     now_ms = jobq__redis_next_bounded(&iter);
-    jobq__redis_record_due(fetch, now_ms, jobq__redis_next_bounded(&iter));
+    jobq__redis_merge_due_time(fetch, now_ms, jobq__redis_next_bounded(&iter));
     flags = jobq__redis_next_int(&iter);
-    /* The script has created a lease for each job that it returns, so these can be accepted. */
-    fetch->has_lease = true;
     fetch->exhausted = fetch->exhausted && flags & RDS_EXHAUSTED;
     for (size_t i = fetch->range_start; i < fetch->range_end; i++) {
-        fetch->priorities[i] = jobq__redis_next_string(&iter);
+        fetch->streams_in_use[i] = jobq__redis_next_string(&iter);
         if (fetch->exchange->status)
             fetch->exchange->status[i] = read_status(fetch, &iter, now_ms);
     }
@@ -119,14 +128,14 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         stored.meta = jobq__redis_next_string(&iter);
         stored.rescue_counters = jobq__redis_next_string(&iter);
         stored.cancel_request = jobq__redis_next_string(&iter);
+        /* The reply has this last value only for an entry that was delivered before. */
         stored.has_attachments = stored.deliveries > 1 && jobq__redis_next_int(&iter);
-        rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
-                                      : jobq__redis_protocol_error(fetch->store);
+        rc = queue < fetch->range_end
+                 ? add_to_batch_or_surplus(fetch, queue, &stored, /* has_lease */ true)
+                 : jobq__redis_protocol_error(fetch->store);
     }
 
-    /* The direct read is parsed next. It creates no lease, so its entries are accepted only if the
-     * script reported a lease in that queue. Otherwise they are requeued. */
-    fetch->has_lease = flags & RDS_HAS_DIRECT_LEASE;
+    fetch->has_direct_lease = flags & RDS_HAS_DIRECT_LEASE;
     fetch->script_only = fetch->script_only || flags & RDS_AVOID_DIRECT_READ;
     fetch->lease_started = fetch->lease_started || flags & RDS_LEASE_STARTED;
     fetch->joined_queue = fetch->joined_queue || flags & RDS_JOINED_QUEUE;
@@ -150,19 +159,21 @@ static void read_fields(const rds_reply *fields, rds_stored_job *stored)
         stored->job = jobq__slice("", 0);
 }
 
-static int read_entry(rds_fetch *fetch, const rds_reply *entry)
+static int read_direct_entry(rds_fetch *fetch, const rds_reply *entry)
 {
-    rds_stored_job stored = {.priority = fetch->store->direct.priority, .deliveries = 1};
+    rds_stored_job stored = {.priority = fetch->store->direct.stream, .deliveries = 1};
 
     if (entry->count != 2)
         return jobq__redis_protocol_error(fetch->store);
     stored.entry = jobq__slice(entry->item[0]->p, entry->item[0]->n);
     read_fields(entry->item[1], &stored);
-    return accept_entry(fetch, fetch->store->direct.queue, &stored);
+    return add_to_batch_or_surplus(fetch, fetch->store->direct.queue, &stored,
+                                   fetch->has_direct_lease);
 }
 
-/* The reply is [[stream, [[id, [field, value, ...]], ...]]], or nil. NOGROUP means that the
- * stream has been deleted. After WRONGTYPE, the next script that uses the key renames it. */
+/* Reads the reply of the direct read: [[stream, [[id, [field, value, ...]], ...]]], or nil. Two
+ * errors count as an empty stream: NOGROUP (the stream was deleted) and WRONGTYPE (another program
+ * overwrote the key, which the next script that uses it moves aside). */
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 {
     const rds_reply *entries;
@@ -183,7 +194,7 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
     if (entries->count >= jobq__redis_direct_read_count(fetch))
         fetch->exhausted = false;
     for (size_t i = 0; i < entries->count && rc == 0; i++)
-        rc = read_entry(fetch, entries->item[i]);
+        rc = read_direct_entry(fetch, entries->item[i]);
     return rc;
 }
 
@@ -199,7 +210,7 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_command(conn, "XCLAIM", 8);
-    jobq__redis_add_stream_key(store, queue, token->priority);
+    jobq__redis_add_stream_key(store, queue, token->stream);
     jobq__redis_add_string(conn, "workers");
     jobq__redis_add_string(conn, token->flags & RDS_RESCUED ? "rescued" : "requeued");
     jobq__redis_add_string(conn, "0"); /* minimum idle time */
@@ -209,8 +220,8 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
     jobq__redis_add_string(conn, "JUSTID");
 }
 
-/* After an error, the jobs stay reserved until the worker compares its jobs with the store's list,
- * or until its lease expires. */
+/* Sends the n pipelined XCLAIM commands. After an error, the jobs stay reserved until the worker
+ * compares its jobs with the store's list, or until its lease expires. */
 static int send_requeues(rds_store *store, size_t n)
 {
     rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);
@@ -232,6 +243,8 @@ int jobq__redis_requeue_surplus(rds_fetch *fetch)
     return n ? send_requeues(fetch->store, n) : 0;
 }
 
+/* Undoes a failed fetch: requeues its jobs if still connected, and removes them from the batch. The
+ * current error is preserved. */
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
     jobq_batch *out = fetch->exchange->out;
@@ -240,10 +253,11 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
 
     if (!out)
         return;
-    for (jobq_record *record = fetch->last ? fetch->last->next : out->first; record;
+    for (jobq_record *record = fetch->last_before ? fetch->last_before->next : out->first; record;
          record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
 
+        /* A record that could not be decoded has no token yet. */
         if (token.deliveries && jobq__redis_is_connected(fetch->store)) {
             add_requeue(fetch->store, record->queue, &token);
             n++;
@@ -254,8 +268,8 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
         send_requeues(fetch->store, n);
     jobq__error_restore(&cause);
 
-    out->first = fetch->first;
-    out->last = fetch->last;
+    out->first = fetch->first_before;
+    out->last = fetch->last_before;
     out->count = fetch->count_before;
     if (out->last)
         out->last->next = NULL;

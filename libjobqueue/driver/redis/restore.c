@@ -23,10 +23,11 @@ static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *
 static int add_job(rds_store *store, const jobq_record *job)
 {
     enum { FIXED_ARGS = 14 };
-    const size_t entry_count = job->error.p ? 0 : job->history_count; /* an error includes them */
+    /* The history is passed separately only if there is no error to compress it with. */
+    const size_t history_count = job->error.p ? 0 : job->history_count;
     const int64_t numbers[] = {job->state,      job->priority,      job->reason,
                                job->died_at_ms, job->keep_until_ms, job->unique_role,
-                               job->goes_first, job->was_rescued,   (int64_t)entry_count};
+                               job->goes_first, job->was_rescued,   (int64_t)history_count};
     const jobq_push item = {.id = job->id,
                             .name = job->name,
                             .header = job->header,
@@ -44,7 +45,7 @@ static int add_job(rds_store *store, const jobq_record *job)
         return JOBQ_ENOMEM;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_JOB, &job->queue, 1,
-                             FIXED_ARGS + entry_count + 2 * job->attachment_count);
+                             FIXED_ARGS + history_count + 2 * job->attachment_count);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         jobq__redis_add_int(conn, numbers[i]);
     jobq__redis_write_job(jobq__redis_scratch(store), &item);
@@ -53,12 +54,13 @@ static int add_job(rds_store *store, const jobq_record *job)
     jobq__redis_add_buf(conn, &store->scratch);
 
     jobq__redis_add_slice(conn, error);
+    /* The "=" distinguishes an empty result from none. */
     jobq__buf_adds(jobq__redis_scratch(store), job->stored_result.p ? "=" : "");
     jobq__buf_add(&store->scratch, job->stored_result.p, job->stored_result.n);
     jobq__redis_add_buf(conn, &store->scratch);
     jobq__redis_add_slice(conn, job->awaited);
 
-    for (size_t i = 0; i < entry_count; i++)
+    for (size_t i = 0; i < history_count; i++)
         jobq__redis_add_slice(conn, job->history[i]);
     for (size_t i = 0; i < job->attachment_count; i++) {
         jobq__redis_add_slice(conn, job->attachments[i].key);
@@ -67,7 +69,7 @@ static int add_job(rds_store *store, const jobq_record *job)
     return 0;
 }
 
-static void add_entry(rds_store *store, jobq_slice queue, const jobq_journal_entry *entry)
+static void add_journal_entry(rds_store *store, jobq_slice queue, const jobq_journal_entry *entry)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_ENTRY, &queue, 1, /* argc */ 1);
     jobq__redis_write_journal_entry(jobq__redis_scratch(store), entry);
@@ -82,8 +84,10 @@ int jobq__redis_restore(void *handle, const jobq_restore *params)
     for (size_t i = 0; i < params->job_count && rc == 0; i++)
         rc = add_job(store, &params->jobs[i]);
     for (size_t i = 0; i < params->entry_count && rc == 0; i++)
-        add_entry(store, params->queue, &params->entries[i]);
-    if (rc == 0 && store->cluster) { /* the scripts cannot write the store-wide keys */
+        add_journal_entry(store, params->queue, &params->entries[i]);
+    /* On a Cluster the scripts cannot reach the store-wide keys, so the client lists the queue,
+     * maps the job ids to it, and schedules its maintenance. */
+    if (rc == 0 && store->cluster) {
         jobq__redis_begin_register(store, 1 + params->job_count);
         jobq__redis_add_registration(store, params->queue, jobq__slice(NULL, 0));
         for (size_t i = 0; i < params->job_count; i++)

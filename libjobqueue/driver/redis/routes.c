@@ -12,6 +12,9 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
+/* Lists the candidate queues of the ids: out->queues.names[i] may hold ids[out->id_index[i]]. An id
+ * can have several candidates, because tags can collide and routes can be stale. Commands that are
+ * already pipelined are sent in the same round trip. */
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)
 {
     const size_t pipelined = store->conn.commands;
@@ -45,7 +48,8 @@ int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, r
     return 0;
 }
 
-/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
+/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. The
+ * queue names in `routes` are set to NULL to mark them as done. */
 static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_call *call,
                         size_t *order)
 {
@@ -67,6 +71,8 @@ static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_c
     }
 }
 
+/* Runs a script on each candidate queue with its ids, and stores one result per id in
+ * call->results. `routes` cannot be used again. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call)
 {
     size_t *order = RDS_NEW_ARRAY(store, size_t, routes->queues.count);
@@ -93,11 +99,14 @@ int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_rout
     return rc;
 }
 
+/* Starts a script call that adds queues to the list of queues and stores routes. The caller then
+ * adds `count` registrations. */
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, 2 * count);
 }
 
+/* Registers the queue, and a route for `id` unless that is absent or has the queue's tag. */
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
 {
     jobq__redis_add_slice(&store->conn, queue);
@@ -111,6 +120,7 @@ void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
     jobq__redis_add_registration(store, queue, id);
 }
 
+/* Pipelines a script that makes the queue due for maintenance (maintain.c). */
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, /* argc */ 1);

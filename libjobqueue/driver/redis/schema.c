@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks and sets the schema version, which identifies the layout of the keys. All other keys are
+ * Checks and sets the schema version, which identifies the layout of the keys. It is stored in the
+ * key {prefix}:schema, the marker, as "schema-N compatible-M". M is the oldest version whose
+ * library can still use the store. A migration only writes the marker, because all other keys are
  * created on demand.
  */
 #include <stdlib.h>
@@ -9,7 +11,8 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* The marker is "schema-VERSION compatible-VERSION". Later versions may append to it. */
+/* Returns version 0 if the marker is missing, and -1 if it is invalid. Trailing text is ignored, so
+ * that later versions can append to it. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
 {
     static const char version_label[] = "schema-", compatible_label[] = " compatible-";
@@ -24,10 +27,11 @@ jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
             schema.compatible_version = strtoll(end + strlen(compatible_label), NULL, 10);
     }
     if (schema.version <= 0)
-        schema.version = -1; /* the marker is invalid; 0 would mean that it is missing */
+        schema.version = -1;
     return schema;
 }
 
+/* Reads the marker. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out)
 {
     rds_reply *reply;
@@ -76,13 +80,15 @@ int jobq__redis_schema(void *handle)
     return verify_schema(handle, /* migrate */ true);
 }
 
+/* Starts a driver operation: connects if necessary, and fails if the schema is not usable. */
 int jobq__redis_begin_operation(rds_store *store)
 {
     int rc = store->schema_checked ? 0 : verify_schema(store, /* migrate */ false);
 
     rc = rc ? rc : jobq__redis_ensure_connected(store);
-    /* A reconnection reads the marker again. A missing one is accepted, because the server may
-     * have lost its data. */
+    /* Reconnecting reads the marker again, and a newer library may have migrated the store since
+     * the first check. A marker that has disappeared is accepted, so that work continues after the
+     * server has lost its data. */
     if (rc == 0 && store->schema.version > JOBQ__SCHEMA_VERSION) {
         rc = require_usable(store->schema);
         if (rc < 0)

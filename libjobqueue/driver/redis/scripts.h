@@ -60,12 +60,12 @@ typedef enum {
     RDS_SCRIPT_TRIM_ACTIVITY,
     RDS_SCRIPT_UPDATE_JOBS,
     RDS_SCRIPT_WATCH,
-    RDS_SCRIPTS
+    RDS_SCRIPTS /* the number of scripts */
 } rds_script_id;
 
 /* The hashes that a handle has computed so far. Unused entries are empty strings. */
 typedef struct {
-    char hex[RDS_SCRIPTS][41];
+    char hex[RDS_SCRIPTS][41]; /* 40 hexadecimal digits and a NUL */
 } rds_script_hashes;
 
 /* Returns the SHA-1 hash by which EVALSHA identifies a script. */

@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the outcomes of reserved jobs. A settlement is one change to a reserved job, such as
- * done, retry or dead. The settlements are grouped by stream and applied with one call of
- * settle.lua per queue.
+ * Records the outcomes of reserved jobs, as part of an exchange (the call with which a worker
+ * reports outcomes and reserves new jobs). A settlement is one change to a reserved job, such as
+ * done, retry or dead. Its token names the job's Redis stream and entry, and has flags that say
+ * what else is stored for the job.
+ *
+ * The settlements are sorted by stream and applied with one call of settle.lua per queue, whose
+ * header describes the arguments. Terms:
+ *
+ *   group         names the concurrency or rate limits that a job is subject to
+ *   rescued       was taken from a worker whose lease had expired
+ *   details       a job's last error and the history of its attempts
+ *   failure hook  a job that is pushed to run the failure callback of a dead job
  */
 #include <jobqueue/sys/array.h>
 
@@ -10,24 +19,24 @@
 
 #include "util/error.h"
 
-enum { NO_GROUP = -1 };
+enum { NO_STREAM = -1 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
 /* The settlements of one stream. */
 typedef struct {
     jobq_slice queue;
-    uint32_t hash;
-    uint8_t priority;
+    uint32_t queue_hash;
+    uint8_t number;         /* which of the queue's streams */
     rds_entry_id low, high; /* the range of their entry ids */
     size_t count, failure_hook_count;
     size_t read_count; /* settlements for which the script reads the job */
-} settle_group;
+} settle_stream;
 
 struct rds_settle_batch {
-    settle_group *groups;
-    size_t group_count;
-    jobq_settlement *compressed; /* copies of the settlements, or NULL if none has an error */
-    int *group_of;               /* group index of each settlement */
+    settle_stream *streams;
+    size_t stream_count;
+    jobq_settlement *compressed; /* the settlements with compressed errors; NULL = no errors */
+    int *stream_of;              /* for each settlement, an index into `streams` or NO_STREAM */
     size_t *order;               /* settlements in the order they were sent */
     size_t *starts;              /* offset of each script's settlements in `order` */
     size_t scripts, sent;        /* numbers of pipelined scripts and settlements */
@@ -38,8 +47,8 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-/* Whether limits or a flow must learn of the job's end, through the queue's journal. */
-static bool is_coordinated(uint8_t token_flags)
+/* Whether the job's end must be logged, because a limit, batch or chain depends on it. */
+static bool must_report_end(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
 }
@@ -48,47 +57,48 @@ static bool is_coordinated(uint8_t token_flags)
 static bool needs_stored_job(const jobq_settlement *settlement, uint8_t token_flags)
 {
     if (settlement->op == JOBQ_OP_DONE)
-        return settlement->keep_ms > 0 || is_coordinated(token_flags) ||
+        return settlement->keep_ms > 0 || must_report_end(token_flags) ||
                token_flags & (RDS_UNIQUE | RDS_RESCUED);
     return settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_PROGRESS;
 }
 
-static settle_group *find_group(rds_settle_batch *batch, jobq_slice queue, const rds_token *token)
+static settle_stream *find_or_add_stream(rds_settle_batch *batch, jobq_slice queue,
+                                         const rds_token *token)
 {
-    for (size_t i = batch->group_count; i-- > 0;)
-        if (batch->groups[i].hash == token->queue_hash &&
-            batch->groups[i].priority == token->priority &&
-            jobq__slice_equal(batch->groups[i].queue, queue))
-            return &batch->groups[i];
-    batch->groups[batch->group_count] = (settle_group){.queue = queue,
-                                                       .hash = token->queue_hash,
-                                                       .priority = token->priority,
-                                                       .low = token->entry,
-                                                       .high = token->entry};
-    return &batch->groups[batch->group_count++];
+    for (size_t i = batch->stream_count; i-- > 0;)
+        if (batch->streams[i].queue_hash == token->queue_hash &&
+            batch->streams[i].number == token->stream &&
+            jobq__slice_equal(batch->streams[i].queue, queue))
+            return &batch->streams[i];
+    batch->streams[batch->stream_count] = (settle_stream){.queue = queue,
+                                                          .queue_hash = token->queue_hash,
+                                                          .number = token->stream,
+                                                          .low = token->entry,
+                                                          .high = token->entry};
+    return &batch->streams[batch->stream_count++];
 }
 
-/* Assigns a settlement to its group, or rejects a token that is invalid for its queue. */
-static void assign_group(rds_settle_batch *batch, jobq_settlement *settlement, size_t i)
+/* Assigns settlement i to its stream, or sets its result to JOBQ_ELEASE if its token is invalid. */
+static void assign_stream(rds_settle_batch *batch, jobq_settlement *settlement, size_t i)
 {
     rds_token token = jobq__redis_token_parts(settlement->token);
-    settle_group *group;
+    settle_stream *stream;
 
     settlement->result = 0;
-    batch->group_of[i] = NO_GROUP;
+    batch->stream_of[i] = NO_STREAM;
     if (!jobq__redis_is_token_of(&token, settlement->queue)) {
         settlement->result = JOBQ_ELEASE;
         return;
     }
-    group = find_group(batch, settlement->queue, &token);
-    if (entry_precedes(token.entry, group->low))
-        group->low = token.entry;
-    if (entry_precedes(group->high, token.entry))
-        group->high = token.entry;
-    group->count++;
-    group->failure_hook_count += settlement->failure_hook != NULL;
-    group->read_count += needs_stored_job(settlement, token.flags);
-    batch->group_of[i] = (int)(group - batch->groups);
+    stream = find_or_add_stream(batch, settlement->queue, &token);
+    if (entry_precedes(token.entry, stream->low))
+        stream->low = token.entry;
+    if (entry_precedes(stream->high, token.entry))
+        stream->high = token.entry;
+    stream->count++;
+    stream->failure_hook_count += settlement->failure_hook != NULL;
+    stream->read_count += needs_stored_job(settlement, token.flags);
+    batch->stream_of[i] = (int)(stream - batch->streams);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -135,10 +145,11 @@ static void write_revision(jobq__buf *out, const jobq_settlement *settlement)
     jobq__buf_add(out, settlement->body.p, settlement->body.n);
 }
 
-/* Selects the cheapest operation that removes everything stored for the job. */
+/* For a done job that is not kept: returns the cheapest operation that removes everything stored
+ * for it, and writes the data of that operation. */
 static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    if (is_coordinated(flags)) {
+    if (must_report_end(flags)) {
         if (flags & RDS_JOURNALED && settlement->stored_result.p) {
             jobq__buf_addc(out, '='); /* distinguishes an empty result from none */
             jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
@@ -194,7 +205,7 @@ static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t
         write_changes(out, settlement, /* operand */ 0);
         return RDS_OP_BLOCK;
 
-    default:
+    default: /* JOBQ_OP_DEAD */
         write_changes(out, settlement,
                       settlement->reason + RDS_REASON_RANGE * retention_ms(settlement));
         return RDS_OP_MARK_DEAD;
@@ -211,25 +222,24 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-static void add_group(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
-                      size_t group)
+static void add_stream(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
+                       size_t index)
 {
-    const settle_group *stream = &batch->groups[group];
+    const settle_stream *stream = &batch->streams[index];
 
-    jobq__redis_add_int(&store->conn, stream->priority);
+    jobq__redis_add_int(&store->conn, stream->number);
     jobq__redis_add_entry_id(&store->conn, stream->low);
     jobq__redis_add_entry_id(&store->conn, stream->high);
     jobq__redis_add_int(&store->conn, (int64_t)stream->count);
     jobq__redis_add_int(&store->conn, (int64_t)stream->read_count);
     for (size_t i = 0; i < exchange->settle_count; i++)
-        if (batch->group_of[i] == (int)group) {
+        if (batch->stream_of[i] == (int)index) {
             add_settlement(store, batch->compressed ? &batch->compressed[i] : &exchange->settle[i]);
             batch->order[batch->sent++] = i;
         }
 }
 
-/* Adds the failure-hook jobs (callbacks that are enqueued when a job becomes dead) of this script's
- * settlements. */
+/* Adds the failure hooks of the settlements from batch->order[start] on, each after its index. */
 static void add_failure_hooks(rds_store *store, const jobq_exchange *exchange,
                               const rds_settle_batch *batch, size_t start)
 {
@@ -243,44 +253,46 @@ static void add_failure_hooks(rds_store *store, const jobq_exchange *exchange,
     }
 }
 
-static bool same_queue(const settle_group *a, const settle_group *b)
+static bool same_queue(const settle_stream *a, const settle_stream *b)
 {
-    return a->hash == b->hash && jobq__slice_equal(a->queue, b->queue);
+    return a->queue_hash == b->queue_hash && jobq__slice_equal(a->queue, b->queue);
 }
 
-/* Pipelines the script for this group's queue, unless an earlier group has done so. */
+/* Pipelines one script for all streams of the queue of batch->streams[first]. Does nothing if an
+ * earlier stream has the same queue. */
 static void add_script(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t first)
 {
-    size_t argc = RDS_SETTLE_FIXED_ARGS, groups = 0; /* settle.lua lists the arguments */
+    size_t argc = RDS_SETTLE_FIXED_ARGS, stream_count = 0; /* settle.lua lists the arguments */
 
     for (size_t i = 0; i < first; i++)
-        if (same_queue(&batch->groups[i], &batch->groups[first]))
+        if (same_queue(&batch->streams[i], &batch->streams[first]))
             return;
-    for (size_t i = first; i < batch->group_count; i++)
-        if (same_queue(&batch->groups[i], &batch->groups[first])) {
-            argc += RDS_STREAM_ARGS + RDS_SETTLEMENT_ARGS * batch->groups[i].count +
-                    batch->groups[i].failure_hook_count * (1 + RDS_ITEM_ARGS);
-            groups++;
+    for (size_t i = first; i < batch->stream_count; i++)
+        if (same_queue(&batch->streams[i], &batch->streams[first])) {
+            argc += RDS_STREAM_ARGS + RDS_SETTLEMENT_ARGS * batch->streams[i].count +
+                    batch->streams[i].failure_hook_count * (1 + RDS_ITEM_ARGS);
+            stream_count++;
         }
 
     batch->starts[batch->scripts++] = batch->sent;
-    jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->groups[first].queue, 1, argc);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->streams[first].queue, 1, argc);
     jobq__redis_add_consumer(store, exchange->worker);
-    /* Request the next due time only if reserve.lua will not report it. */
+    /* Ask when maintenance is next due, unless reserve.lua follows and reports that anyway. */
     jobq__redis_add_string(&store->conn, exchange->queue_count ? "0" : "1");
-    jobq__redis_add_int(&store->conn, (int64_t)groups);
-    for (size_t i = first; i < batch->group_count; i++)
-        if (same_queue(&batch->groups[i], &batch->groups[first]))
-            add_group(store, exchange, batch, i);
+    jobq__redis_add_int(&store->conn, (int64_t)stream_count);
+    for (size_t i = first; i < batch->stream_count; i++)
+        if (same_queue(&batch->streams[i], &batch->streams[first]))
+            add_stream(store, exchange, batch, i);
     add_failure_hooks(store, exchange, batch, batch->starts[batch->scripts - 1]);
 }
 
-/* On a Cluster, the client must store a route (an entry from job id to queue) for each failure-hook
- * job first. A job that becomes dead also gets a route if its id does not identify its queue. If
- * another program wrote that job to the stream, it has no route yet and could not be found by its
- * id. */
-int jobq__redis_settle_register(rds_store *store, const jobq_exchange *exchange)
+/* On a Cluster, stores the routes (entries from job id to queue) that settle.lua cannot write,
+ * because they are in another hash slot. They are needed for:
+ *   - each failure hook, which is a new job
+ *   - a job that becomes dead and whose id does not identify its queue; if another program wrote
+ *     it to the stream, it has no route yet and could not be found by its id */
+int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
         const jobq_settlement *settlement = &exchange->settle[i];
@@ -297,7 +309,7 @@ int jobq__redis_settle_register(rds_store *store, const jobq_exchange *exchange)
 }
 
 /* Whether the settlement has an error, and the job may have an earlier error or history. */
-static bool extends_details(const jobq_settlement *settlement)
+static bool needs_earlier_details(const jobq_settlement *settlement)
 {
     return settlement->error.p &&
            jobq__redis_token_parts(settlement->token).flags & RDS_HAS_METADATA;
@@ -314,27 +326,28 @@ static void add_detail_field(rds_store *store, char prefix, jobq_slice id)
     jobq__redis_add_buf(&store->conn, field);
 }
 
-/* Pipelines one read for the settlements from `first` that are in the same queue. Returns their
- * end. */
+/* Pipelines one HMGET of the earlier details for the consecutive settlements from `first` that are
+ * in the same queue. Returns the index after the last of them. */
 static size_t add_details_read(rds_store *store, const jobq_exchange *exchange, size_t first)
 {
     const jobq_slice queue = exchange->settle[first].queue;
     size_t end = first, count = 0;
 
     while (end < exchange->settle_count && jobq__slice_equal(exchange->settle[end].queue, queue))
-        count += extends_details(&exchange->settle[end++]);
+        count += needs_earlier_details(&exchange->settle[end++]);
     jobq__redis_begin_command(&store->conn, "HMGET", 1 + 2 * count);
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":detail"));
     for (size_t i = first; i < end; i++)
-        if (extends_details(&exchange->settle[i])) {
+        if (needs_earlier_details(&exchange->settle[i])) {
             add_detail_field(store, ERROR_PREFIX, exchange->settle[i].id);
             add_detail_field(store, HISTORY_PREFIX, exchange->settle[i].id);
         }
     return end;
 }
 
-/* Moves each job's history into its new error (details.c). The history cannot change between this
- * read and the settlement without ending the lease, in which case the settlement is rejected. */
+/* Fills batch->compressed, in which each new error is compressed together with the job's history
+ * (details.c). Reading the earlier history takes an extra round trip. That is no race: the history
+ * can change only if the worker loses the job, and then the settlement is rejected. */
 static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch)
 {
     jobq__buf buffer = {0};
@@ -343,7 +356,8 @@ static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_
     int rc;
 
     for (size_t i = 0; i < exchange->settle_count;)
-        i = extends_details(&exchange->settle[i]) ? add_details_read(store, exchange, i) : i + 1;
+        i = needs_earlier_details(&exchange->settle[i]) ? add_details_read(store, exchange, i)
+                                                        : i + 1;
     batch->compressed = jobq__arena_copy(&store->arena, exchange->settle,
                                          exchange->settle_count * sizeof(*exchange->settle));
     if (!batch->compressed)
@@ -353,7 +367,7 @@ static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_
     for (size_t i = 0; i < exchange->settle_count && rc == 0; i++) {
         rds_details earlier = {0};
 
-        if (extends_details(&exchange->settle[i])) {
+        if (needs_earlier_details(&exchange->settle[i])) {
             jobq_slice error;
 
             if (!jobq__redis_has_next(&iter) && *replies) /* the next queue's reply */
@@ -371,8 +385,10 @@ static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_
     return rc;
 }
 
-int jobq__redis_settle_begin(rds_store *store, jobq_exchange *exchange,
-                             rds_settle_batch **batch_out, size_t *scripts_out)
+/* Pipelines the scripts, and sets *scripts_out to their number. The caller sends them and passes
+ * *batch_out to jobq__redis_read_settle_replies(). */
+int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
+                                   rds_settle_batch **batch_out, size_t *scripts_out)
 {
     size_t n = exchange->settle_count;
     rds_settle_batch *batch = jobq__arena_alloc(&store->arena, sizeof(*batch));
@@ -380,15 +396,16 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *exchange,
     if (!batch)
         return jobq__error_nomem();
 
-    batch->groups = RDS_NEW_ARRAY(store, settle_group, n);
-    batch->group_of = RDS_NEW_ARRAY(store, int, n);
+    batch->streams = RDS_NEW_ARRAY(store, settle_stream, n);
+    batch->stream_of = RDS_NEW_ARRAY(store, int, n);
     batch->order = RDS_NEW_ARRAY(store, size_t, n);
     batch->starts = RDS_NEW_ARRAY(store, size_t, n);
-    if (!batch->groups || !batch->group_of || !batch->order || !batch->starts)
+    if (!batch->streams || !batch->stream_of || !batch->order || !batch->starts)
         return jobq__error_nomem();
 
     for (size_t i = 0; i < n; i++) {
-        assign_group(batch, &exchange->settle[i], i);
+        assign_stream(batch, &exchange->settle[i], i);
+        /* The first error triggers the compression of all of them. */
         if (exchange->settle[i].error.p && !batch->compressed) {
             const int rc = compress_errors(store, exchange, batch);
 
@@ -396,7 +413,7 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *exchange,
                 return rc;
         }
     }
-    for (size_t i = 0; i < batch->group_count; i++)
+    for (size_t i = 0; i < batch->stream_count; i++)
         add_script(store, exchange, batch, i);
     *batch_out = batch;
     *scripts_out = batch->scripts;
@@ -405,8 +422,8 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *exchange,
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* If another queue's script succeeded, the batch is partly settled and the error is
- * JOBQ_EUNKNOWN. */
+/* Returns the error for a failed script. If another queue's script succeeded, the batch is partly
+ * settled and the error is JOBQ_EUNKNOWN. */
 static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_reply **replies,
                         const rds_reply *error_reply)
 {
@@ -418,6 +435,8 @@ static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_rep
     return rc;
 }
 
+/* Each reply has the server's time, the time of the next maintenance, and the indexes of the
+ * settlements that were rejected because the worker had lost the job. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies)
 {
     rds_store *store = fetch->store;
@@ -430,7 +449,7 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
         rds_iter iter = {replies[i], 0};
         int64_t now_ms = jobq__redis_next_int(&iter);
 
-        jobq__redis_record_due(fetch, now_ms, jobq__redis_next_int(&iter));
+        jobq__redis_merge_due_time(fetch, now_ms, jobq__redis_next_int(&iter));
 
         while (jobq__redis_has_next(&iter)) {
             size_t position = batch->starts[i] + (size_t)jobq__redis_next_int(&iter);

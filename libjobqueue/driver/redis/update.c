@@ -5,6 +5,8 @@
  */
 #include "driver/redis/redis.h"
 
+/* Pipelines the script for the ids at `positions`, which are in one queue. The optional fences are
+ * the delivery counts that the caller saw. The script skips a job that has run since. */
 static void add_update_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {

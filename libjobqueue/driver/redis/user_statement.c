@@ -38,6 +38,9 @@ static void add_params(rds_store *store, const jobq_statement *statement)
 
 /* ---- guards ---------------------------------------------------------------------------------- */
 
+/* Pipelines push_checked.lua with the jobs, followed by the guards of those that have one.
+ * `registered` says that the caller has already added the queue to the list of queues, which the
+ * script cannot do on a Cluster. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered)
 {
@@ -74,7 +77,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *params
     jobq__redis_begin_script(store, RDS_SCRIPT_EXECUTE_FENCED, &params->queue, 1,
                              /* argc */ 5 + params->statement.param_count);
     jobq__redis_add_consumer(store, params->worker);
-    jobq__redis_add_int(conn, token->priority);
+    jobq__redis_add_int(conn, token->stream);
     jobq__redis_add_entry_id(conn, token->entry);
     jobq__redis_add_int(conn, token->deliveries);
 
@@ -82,6 +85,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *params
     add_params(store, &params->statement);
 }
 
+/* The reply is [1] if the worker has lost the job, and otherwise [0, type, value]. */
 static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params)
 {
     rds_iter iter = {reply, 0};
@@ -115,6 +119,8 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
     return 0;
 }
 
+/* params->token identifies the worker's delivery of the job. If that is no longer current, the
+ * statement does not run, params->result is JOBQ_ELEASE, and the call still returns 0. */
 int jobq__redis_execute_fenced(void *store, jobq_fenced_params *params)
 {
     rds_token token = jobq__redis_token_parts(params->token);

@@ -59,7 +59,7 @@ static void close_subscriptions(rds_waiter *waiter)
     while (waiter->count > 0)
         jobq__redis_close_conn(&waiter->subscriptions[--waiter->count].conn);
     waiter->denied = false;
-    waiter->poll_at_ms = 0;
+    waiter->poll_at_ms = POLL_NOW;
 }
 
 static int open_subscription(rds_store *store, rds_waiter *waiter, subscription *sub,
@@ -82,7 +82,7 @@ static int open_subscription(rds_store *store, rds_waiter *waiter, subscription 
         return rc;
 
     waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
-    waiter->has_subscribed = true;
+    waiter->may_have_missed_messages = true;
     sub->awaiting_pong = false;
     sub->ping_sent_ms = jobq__clock_mono_ms();
     return 0;
@@ -123,6 +123,7 @@ static bool keep_alive(subscription *sub)
     return jobq__redis_send(&sub->conn, now_ms + POLL_MS) == 0;
 }
 
+/* Opens missing subscriptions, and replaces all of them if one seems broken. */
 int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
 {
     /* Whatever broke the command connection has probably broken the subscriptions too. */
@@ -147,9 +148,10 @@ int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
     return rc;
 }
 
-/* The reply is "message", the channel and the payload, or else the answer to a PING. Returns true
- * if it says that a job is ready. */
-static bool read_message(rds_waiter *waiter, const rds_reply *reply)
+/* Handles ["message", channel, payload], and ignores the shorter answer to a PING. A wake-up
+ * message goes to on_message if that is set. Any other message makes a poll due, and the result is
+ * true if it says that a job is ready. */
+static bool handle_message(rds_waiter *waiter, const rds_reply *reply)
 {
     rds_iter iter = {reply, 1};
     const jobq_slice channel = jobq__redis_next_string(&iter);
@@ -161,10 +163,12 @@ static bool read_message(rds_waiter *waiter, const rds_reply *reply)
         waiter->on_message(waiter->context, jobq__redis_next_string(&iter));
         return false;
     }
-    waiter->poll_at_ms = 0;
+    waiter->poll_at_ms = POLL_NOW;
     return jobq__slice_equal(jobq__redis_next_string(&iter), jobq__slice_text("ready"));
 }
 
+/* Handles the messages that have arrived, and returns true if one says that a job is ready. A
+ * broken connection is not an error: the next poll subscribes again. */
 bool jobq__redis_read_messages(rds_waiter *waiter)
 {
     bool ready = false;
@@ -176,7 +180,7 @@ bool jobq__redis_read_messages(rds_waiter *waiter)
 
         while (received > 0) {
             sub->awaiting_pong = false;
-            ready |= read_message(waiter, reply);
+            ready |= handle_message(waiter, reply);
             jobq__arena_reset(&sub->conn.arena);
             received = jobq__redis_try_receive(&sub->conn, &reply);
         }
@@ -190,28 +194,31 @@ bool jobq__redis_read_messages(rds_waiter *waiter)
 
 /* ---- the idle lists -------------------------------------------------------------------------- */
 
-/* Pipelines a script for the waiter's queues: one for all, or on a Cluster one for each. */
+/* Pipelines a script for the waiter's queues: one for all, or on a Cluster one for each. Returns
+ * the number of calls. */
 static size_t add_scripts(rds_store *store, rds_script_id script)
 {
     const rds_waiter *waiter = store->waiter;
-    const size_t step = store->cluster ? 1 : waiter->queues.count;
+    const size_t queues_per_call = store->cluster ? 1 : waiter->queues.count;
     size_t scripts = 0;
 
-    for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
-        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, /* argc */ 3);
-        jobq__redis_add_int(&store->conn, (int64_t)step);
+    for (size_t i = 0; i < waiter->queues.count; i += queues_per_call, scripts++) {
+        jobq__redis_begin_script(store, script, &waiter->queues.names[i], queues_per_call,
+                                 /* argc */ 3);
+        jobq__redis_add_int(&store->conn, (int64_t)queues_per_call);
         jobq__redis_add_buf(&store->conn, &waiter->channel);
         jobq__redis_add_int(&store->conn, waiter->interval_ms);
     }
     return scripts;
 }
 
+/* Pipelines the scripts that leave the idle lists, and returns their number. */
 size_t jobq__redis_end_idle(rds_store *store)
 {
     if (!store->waiter || !store->waiter->idle)
         return 0;
     store->waiter->idle = false;
-    store->waiter->poll_at_ms = 0;
+    store->waiter->poll_at_ms = POLL_NOW;
     return add_scripts(store, RDS_SCRIPT_END_IDLE);
 }
 
@@ -241,6 +248,7 @@ int jobq__redis_waiter_set_queues(rds_waiter *waiter, const jobq_slice *queues, 
     return 0;
 }
 
+/* Leaves the idle lists of the previous queues, and switches to those of `params`. */
 static int change_queues(rds_store *store, const jobq_wait *params)
 {
     int rc = jobq__redis_begin_operation(store);
@@ -277,6 +285,8 @@ static int poll_queues(rds_store *store)
     store->control_version = jobq__redis_to_int(replies[scripts]);
     waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : waiter->interval_ms);
     waiter->due_ms = 0;
+    /* Each reply is the number of milliseconds until there is work, or -1 if none is expected. Work
+     * that is due after the next poll needs no timer. */
     for (size_t i = 0; i < scripts; i++)
         if (replies[i]->integer >= 0 && replies[i]->integer <= waiter->interval_ms)
             waiter->due_ms = jobq__earliest(waiter->due_ms, now_ms + replies[i]->integer);
@@ -285,6 +295,9 @@ static int poll_queues(rds_store *store)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
+/* Sleeps until a message arrives, wake_fd is readable, or due_ms, poll_at_ms or end_ms is reached.
+ * Returns JOBQ_WAIT_JOBS if a message announced a job, JOBQ_WAIT_WOKEN for wake_fd, an error, or
+ * otherwise JOBQ_WAIT_TIMEOUT. */
 int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms)
 {
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
@@ -302,7 +315,8 @@ int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms)
     return n > 0 && jobq__redis_read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
-/* A failover must not wait for the next regular poll, because the subscription is useless then. */
+/* Whether the regular poll is due, or the subscriptions may be on the wrong server because the
+ * store has reconnected or a sentinel has announced a failover. */
 bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter)
 {
     return jobq__clock_mono_ms() >= waiter->poll_at_ms ||
@@ -310,6 +324,8 @@ bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter)
            (store->sentinel && jobq__redis_sentinels_have_event(store->sentinel));
 }
 
+/* Polls if necessary and then sleeps once. JOBQ_WAIT_TIMEOUT means that nothing has happened
+ * yet. */
 static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_waiter *waiter = store->waiter;
@@ -320,7 +336,7 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
     if (params->control_version && *params->control_version != store->control_version)
         return JOBQ_WAIT_CONTROL;
     if (waiter->due_ms > 0 && waiter->due_ms <= jobq__clock_mono_ms()) {
-        waiter->poll_at_ms = 0;
+        waiter->poll_at_ms = POLL_NOW;
         return JOBQ_WAIT_JOBS;
     }
     /* The sentinels' events do not end the sleep, so it lasts at most POLL_MS. */
@@ -328,6 +344,8 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
                              jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
 }
 
+/* Returns why the wait ended (JOBQ_WAIT_*), or an error. Waits for one particular job and waits on
+ * very many queues are passed on to wait_job.c and watch.c. */
 int jobq__redis_wait(void *handle, const jobq_wait *params)
 {
     rds_store *store = handle;
@@ -349,7 +367,8 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
         return rc;
 
     store->waiter->interval_ms = params->poll_ms > POLL_MS ? params->poll_ms : POLL_MS;
-    /* Older messages may be stale, so they only trigger a poll. */
+    /* A job that was announced before this wait may be gone, so the result is ignored. Such a
+     * message still causes a poll. */
     jobq__redis_read_messages(store->waiter);
     do
         rc = wait_once(store, params, end_ms);

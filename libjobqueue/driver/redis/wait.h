@@ -2,7 +2,10 @@
  *
  * The Pub/Sub subscriptions through which Redis wakes an idle worker. A waiter subscribes to a
  * wake-up channel and to the control channel, which announces pauses, restarts and cancel requests.
- * Messages can be lost, so it also polls. wait.c implements this, and watch.c uses it too.
+ * It has one subscription (a connection) per Redis master that it uses.
+ *
+ * Messages can be lost, so it also polls: it asks the server at intervals whether there is work.
+ * wait.c implements this, and watch.c uses it too.
  */
 #ifndef JOBQ_DRIVER_REDIS_WAIT_H
 #define JOBQ_DRIVER_REDIS_WAIT_H
@@ -10,6 +13,7 @@
 #include "driver/redis/redis.h"
 
 enum {
+    POLL_NOW = 0, /* a value of poll_at_ms that is always in the past */
     POLL_MS = 2000,
     UNSUBSCRIBED_POLL_MS = 100, /* for an account that may not subscribe */
     MAX_SUBSCRIPTIONS = 32,     /* the Cluster forwards messages from any further masters */
@@ -25,18 +29,19 @@ typedef struct {
 struct rds_waiter {
     subscription subscriptions[MAX_SUBSCRIPTIONS];
     size_t count;
-    bool denied;               /* the server rejected SUBSCRIBE */
-    bool has_subscribed;       /* set by each new subscription, which has missed earlier messages */
-    uint32_t connection_count; /* the store's value when the subscriptions were made */
+    bool denied;                   /* the server rejected SUBSCRIBE */
+    bool may_have_missed_messages; /* set by each new subscription; watch.c clears it */
+    uint32_t connection_count;     /* differs from the store's if that has reconnected since */
     jobq__buf channel, control_channel;
     /* Optional. Receives the messages of `channel`, which then do not cause a poll. */
     void (*on_message)(void *context, jobq_slice message);
     void *context;
-    jobq__arena arena;          /* holds `queues` */
-    rds_names queues;           /* of the last wait */
-    bool idle;                  /* the channel may be listed in those queues */
-    int64_t interval_ms;        /* between polls */
-    int64_t poll_at_ms, due_ms; /* next poll and next due job (0 = none); monotonic clock */
+    jobq__arena arena;   /* holds `queues` */
+    rds_names queues;    /* of the last wait */
+    bool idle;           /* `channel` may be in those queues' lists of idle workers */
+    int64_t interval_ms; /* between polls */
+    int64_t poll_at_ms;  /* monotonic time of the next poll, or POLL_NOW */
+    int64_t due_ms;      /* monotonic time at which a job is next due; 0 = none */
 };
 
 /* The channel is "{prefix}:wake:ID". Returns NULL if out of memory. */
@@ -48,8 +53,9 @@ int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter);
 bool jobq__redis_read_messages(rds_waiter *waiter);
 /* Whether a poll is due, the connection has changed, or a failover may have begun. */
 bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter);
-/* Sleeps until a message, the timer, the next poll or end_ms. Returns JOBQ_WAIT_TIMEOUT if there is
- * nothing to report yet. */
+/* Sleeps until a message arrives, wake_fd is readable, or due_ms, poll_at_ms or end_ms is reached.
+ * Returns JOBQ_WAIT_JOBS if a message announced a job, JOBQ_WAIT_WOKEN for wake_fd, an error, or
+ * otherwise JOBQ_WAIT_TIMEOUT. */
 int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms);
 
 #endif

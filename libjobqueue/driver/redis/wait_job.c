@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waits for one job to finish. The client sets the queue's expiring flag :has_waiters. While it is
- * set, scripts append finished jobs to the stream :finished, which the client reads with a blocking
- * XREAD. An event contains the job's id and location (where in the queue it was stored). If the
- * wait returns early, the XREAD stays outstanding for the next wait on that queue.
+ * Waits for one job to finish:
+ *
+ *   1. job_status.lua polls the job's status, and sets the queue's expiring flag :has_waiters.
+ *   2. While that flag is set, scripts append an event to the stream :finished for each job that
+ *      finishes. An event has the job's id and its location (its stream and entry id).
+ *   3. The reader, a second connection, follows :finished with a blocking XREAD. When an event may
+ *      concern the job, or the read times out, the wait continues with step 1.
+ *
+ * If the wait returns early, the XREAD stays outstanding for the next wait on that queue.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -25,6 +30,9 @@ enum {
     LOCATION_SIZE = 64
 };
 
+/* Results of this file's helpers, in addition to JOBQ_WAIT_* and errors. */
+enum { REPLY_ARRIVED = JOBQ_WAIT_CONTROL + 1, POLL_AGAIN };
+
 /* The job's status at the last poll. */
 typedef struct {
     const jobq_wait *params;
@@ -38,6 +46,8 @@ static void copy_string(char *to, size_t size, jobq_slice from)
     snprintf(to, size, "%.*s", (int)from.n, (const char *)from.p);
 }
 
+/* Updates `awaited`. Also reads the control version, a counter that changes with every pause,
+ * resume, restart or cancel request. */
 static int poll_job_status(rds_store *store, awaited_job *awaited)
 {
     rds_reply **replies;
@@ -70,8 +80,8 @@ static void close_reader(rds_finished_reader *reader)
     reader->read_pending = false;
 }
 
-/* Reconnects whenever the command connection has reconnected, because after a failover the old
- * server receives no events. */
+/* Connects the reader to the queue's server. It reconnects whenever the command connection has done
+ * so, because after a failover the old server receives no events. */
 static int connect_reader(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader,
                           int64_t deadline_ms)
 {
@@ -115,10 +125,11 @@ static int send_xread(rds_store *store, const awaited_job *awaited, rds_finished
     return rc;
 }
 
-/* Discards the reply to an earlier wait, which the next poll supersedes. An outstanding read is
- * kept only if it is for the same queue and server. */
-static void reuse_pending_read(const rds_store *store, const awaited_job *awaited,
-                               rds_finished_reader *reader)
+/* Deals with an XREAD that an earlier wait left outstanding. If its reply has arrived, that is
+ * discarded, because a poll follows anyway. Otherwise the read is kept if it is for the same queue
+ * and server. */
+static void clean_up_previous_read(const rds_store *store, const awaited_job *awaited,
+                                   rds_finished_reader *reader)
 {
     rds_reply *reply;
     int rc;
@@ -139,7 +150,7 @@ static void reuse_pending_read(const rds_store *store, const awaited_job *awaite
 }
 
 /* An entry is [entry id, [location, job id]]. */
-static bool matches_job(const awaited_job *awaited, const rds_reply *entry)
+static bool may_concern_job(const awaited_job *awaited, const rds_reply *entry)
 {
     const rds_reply *fields = entry->count == 2 ? entry->item[1] : NULL;
     const rds_reply *id = fields && fields->count == 2 ? fields->item[1] : NULL;
@@ -150,9 +161,10 @@ static bool matches_job(const awaited_job *awaited, const rds_reply *entry)
            jobq__slice_equal(jobq__slice(id->p, id->n), awaited->params->job);
 }
 
-/* Returns true if the job finished, the read timed out, or the page was full and events may have
- * been trimmed. Otherwise advances the read position. */
-static bool needs_poll(awaited_job *awaited, const rds_reply *reply)
+/* Advances awaited->last_event_id past the events of other jobs. Returns true if the status must be
+ * polled: an event may concern the job, XREAD timed out, or the reply is full, in which case Redis
+ * may have trimmed events that were not read. */
+static bool scan_events(awaited_job *awaited, const rds_reply *reply)
 {
     const rds_reply *entries;
 
@@ -164,7 +176,7 @@ static bool needs_poll(awaited_job *awaited, const rds_reply *reply)
     for (size_t i = 0; i < entries->count; i++) {
         const rds_reply *entry = entries->item[i];
 
-        if (matches_job(awaited, entry))
+        if (may_concern_job(awaited, entry))
             return true;
         copy_string(awaited->last_event_id, sizeof(awaited->last_event_id),
                     jobq__slice(entry->item[0]->p, entry->item[0]->n));
@@ -182,7 +194,8 @@ static int64_t next_deadline(const awaited_job *awaited, const rds_finished_read
     return jobq__min(deadline_ms, jobq__clock_mono_ms() + CONTROL_CHECK_MS);
 }
 
-/* Sleeps until a reply (JOBQ_WAIT_JOBS), a wake-up or the deadline. */
+/* Returns REPLY_ARRIVED when `conn` (which may be NULL) is readable, JOBQ_WAIT_WOKEN when wake_fd
+ * is, JOBQ_WAIT_TIMEOUT at the deadline, or an error. */
 static int sleep_on(const awaited_job *awaited, rds_conn *conn, int64_t deadline_ms)
 {
     struct pollfd fds[2] = {{.fd = awaited->params->wake_fd, .events = POLLIN},
@@ -194,7 +207,7 @@ static int sleep_on(const awaited_job *awaited, rds_conn *conn, int64_t deadline
         return jobq__error_wait_failed("redis");
     if (fds[0].revents)
         return JOBQ_WAIT_WOKEN;
-    return n > 0 ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+    return n > 0 ? REPLY_ARRIVED : JOBQ_WAIT_TIMEOUT;
 }
 
 /* Reads the reply to XREAD if it has arrived, and tells whether to poll the job's status again. */
@@ -210,7 +223,7 @@ static int read_events(rds_store *store, awaited_job *awaited, rds_finished_read
 
     reader->read_pending = false;
     if (reply->type != RDS_ERROR) {
-        *must_poll = needs_poll(awaited, reply);
+        *must_poll = scan_events(awaited, reply);
     } else if (jobq__redis_cluster_check_redirect(store, reply)) {
         close_reader(reader);
         poll(NULL, 0, POLL_MS); /* avoid a busy loop while the hash slot migrates */
@@ -222,17 +235,18 @@ static int read_events(rds_store *store, awaited_job *awaited, rds_finished_read
     return rc;
 }
 
-/* Reports a timeout if the caller's deadline has passed, and otherwise requests another poll. */
+/* Closes the reader if its reply is overdue. Reports a timeout if the caller's deadline has passed,
+ * and otherwise requests another poll. */
 static int handle_timeout(rds_finished_reader *reader, int64_t end_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
     if (now_ms >= reader->until_ms)
         close_reader(reader);
-    return now_ms < end_ms ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+    return now_ms < end_ms ? POLL_AGAIN : JOBQ_WAIT_TIMEOUT;
 }
 
-/* Returns JOBQ_WAIT_JOBS when the job's status should be polled again. */
+/* Step 3. Returns POLL_AGAIN, or the result with which the whole wait ends. */
 static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader,
                            int64_t end_ms)
 {
@@ -247,17 +261,18 @@ static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_
             return handle_timeout(reader, end_ms);
         if (rc == JOBQ_WAIT_WOKEN || rc == JOBQ_EINTR)
             return rc;
-        if (rc == JOBQ_WAIT_JOBS)
+        if (rc == REPLY_ARRIVED)
             rc = read_events(store, awaited, reader, &must_poll);
         if (rc < 0) {
             close_reader(reader);
             return rc;
         }
     }
-    return JOBQ_WAIT_JOBS;
+    return POLL_AGAIN;
 }
 
-/* If the job's queue is unknown there is no stream to read, so the caller has to poll. */
+/* If the job's queue is unknown there is no stream to read. This sleeps briefly and reports that
+ * the job may have finished, so that the caller looks it up again. */
 static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
 {
     const awaited_job awaited = {.params = params};
@@ -269,20 +284,21 @@ static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
     return rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
 }
 
+/* Returns JOBQ_WAIT_JOBS if the job may have finished, another JOBQ_WAIT_* reason, or an error. */
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 {
     const int64_t start = jobq__clock_mono_ms();
     const int64_t end = params->timeout_ms < 0 ? start + FOREVER_MS : start + params->timeout_ms;
     rds_finished_reader *reader = &store->finished_reader;
     awaited_job awaited = {.params = params};
-    int rc = JOBQ_WAIT_JOBS;
+    int rc = POLL_AGAIN;
 
     if (!params->queues)
         return sleep_poll_interval(params, end);
 
     awaited.queue = params->queues[0];
-    reuse_pending_read(store, &awaited, reader);
-    while (rc == JOBQ_WAIT_JOBS) {
+    clean_up_previous_read(store, &awaited, reader);
+    while (rc == POLL_AGAIN) {
         rc = poll_job_status(store, &awaited);
         if (rc < 0)
             return rc;

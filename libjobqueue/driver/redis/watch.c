@@ -10,6 +10,9 @@
  *
  * A new subscription may have missed messages, so all queues are checked then. In case a message is
  * lost in another way, each queue is also checked at least every RECHECK_SECONDS.
+ *
+ * A jobq_watch is the caller's list of queues, and receives the results. The rds_watcher keeps the
+ * time of each queue's next check between calls. Its rds_waiter (wait.h) owns the subscriptions.
  */
 #include "driver/watch.h"
 
@@ -23,11 +26,11 @@
 #include "util/rng.h"
 
 enum {
-    SHARED_CHANNEL_ID = 0,
+    SHARED_CHANNEL_ID = 0, /* all watchers subscribe to the same channel */
     RECHECK_SECONDS = 60,
-    RESCUE_RETRY_MS = 1000, /* how often to report an expired lease that the caller leaves alone */
-    /* Renewals and maintenance visit each queue that the handle has fetched from. It leaves the
-     * idle ones whenever this many have been added. */
+    EXPIRED_LEASE_RECHECK_MS = 1000, /* between checks while another worker's lease stays expired */
+    /* A worker has a lease in each queue that it has fetched from, and must renew them all. Each
+     * time it has gained this many, it gives up the leases in the queues that are idle. */
     LEAVE_AFTER_QUEUES = 8
 };
 
@@ -41,10 +44,10 @@ struct rds_watcher {
     rds_waiter *waiter;
     uint64_t hash; /* identifies the list of queues */
     size_t count;
-    queue_key *keys; /* sorted */
-    int64_t *check_at_ms;
-    bool has_message;     /* one has arrived since the last check_queues() */
-    size_t joined_queues; /* how many the handle kept when it last left its idle queues */
+    queue_key *keys;         /* sorted */
+    int64_t *check_at_ms;    /* 0 = at once */
+    bool has_message;        /* one has arrived since the last check_queues() */
+    size_t kept_queue_count; /* queues with a lease after the idle ones were last given up */
 };
 
 void jobq__redis_watcher_free(rds_watcher *watcher)
@@ -92,7 +95,8 @@ static bool init_watcher(rds_store *store, rds_watcher *watcher, const jobq_watc
     return true;
 }
 
-/* Returns NULL if out of memory. */
+/* Returns the store's watcher, which is rebuilt if the list of queues has changed, or NULL if out
+ * of memory. */
 static rds_watcher *get_watcher(rds_store *store, const jobq_watch *watch)
 {
     if (store->watcher && store->watcher->hash == watch->hash)
@@ -120,7 +124,8 @@ static void add_watch_script(const rds_visit *visit)
     jobq__redis_add_int(&store->conn, store->started_at_ms);
 }
 
-/* The checks are spread over time, but those of one second share a round trip. */
+/* Returns the time of a queue's next routine check. It is random to spread the load, and a whole
+ * second so that several queues share a round trip. */
 static int64_t recheck_at_ms(int64_t now_ms)
 {
     const int64_t jitter_seconds = (int64_t)(jobq__rng_u64() % (RECHECK_SECONDS / 2));
@@ -128,6 +133,9 @@ static int64_t recheck_at_ms(int64_t now_ms)
     return (now_ms / 1000 + RECHECK_SECONDS - jitter_seconds) * 1000;
 }
 
+/* Reports each queue's work to the caller and sets its next check. The reply has three durations
+ * per queue: until work is due, until another process's lock on that work ends, and until another
+ * worker's lease expires, whose jobs must then be recovered. */
 static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
 {
     enum { VALUES_PER_QUEUE = 3 };
@@ -140,22 +148,26 @@ static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
 
     for (size_t i = 0; i < visit->count; i++) {
         const int64_t due_in_ms = jobq__redis_next_bounded(&iter);
-        const int64_t claimed_ms = jobq__redis_next_bounded(&iter);
-        int64_t rescue_in_ms = jobq__redis_next_bounded(&iter);
+        const int64_t locked_for_ms = jobq__redis_next_bounded(&iter);
+        int64_t lease_expires_in_ms = jobq__redis_next_bounded(&iter);
         const size_t index = jobq__watch_find(watch, visit->queues[i]);
         int64_t work_at_ms;
 
-        jobq__watch_report(watch, visit->queues[i], due_in_ms, claimed_ms);
-        if (rescue_in_ms == 0) { /* another worker's lease has expired, so there is work now */
+        jobq__watch_report(watch, visit->queues[i], due_in_ms, locked_for_ms);
+        if (lease_expires_in_ms ==
+            0) { /* another worker's lease has expired, so there is work now */
             jobq__watch_report(watch, visit->queues[i], 0, 0);
-            rescue_in_ms = RESCUE_RETRY_MS;
+            lease_expires_in_ms = EXPIRED_LEASE_RECHECK_MS;
         }
-        work_at_ms = now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, rescue_in_ms);
+        /* Work is reported JOBQ__WATCH_AHEAD_MS early, so that a busy worker can set a timer. */
+        work_at_ms = now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, lease_expires_in_ms);
         visit->store->watcher->check_at_ms[index] = jobq__min(work_at_ms, recheck_at_ms(now_ms));
     }
     return 0;
 }
 
+/* Reads the control version, a counter that changes with every pause, resume, restart or cancel
+ * request. */
 static void read_control_version(rds_store *store, rds_reply **replies, void *context)
 {
     (void)context;
@@ -187,6 +199,7 @@ static int check_queues(rds_store *store, jobq_watch *watch)
     return rc;
 }
 
+/* Repairs the subscriptions if necessary, and replaces the results in `watch` with current ones. */
 static int find_work(rds_store *store, jobq_watch *watch)
 {
     rds_waiter *waiter = store->watcher->waiter;
@@ -204,9 +217,9 @@ static int find_work(rds_store *store, jobq_watch *watch)
     }
 
     /* If messages may have been missed, every queue is checked now. */
-    if (waiter->has_subscribed || waiter->denied)
+    if (waiter->may_have_missed_messages || waiter->denied)
         memset(store->watcher->check_at_ms, 0, watch->count * sizeof(int64_t));
-    waiter->has_subscribed = false;
+    waiter->may_have_missed_messages = false;
     jobq__watch_clear(watch);
     return check_queues(store, watch);
 }
@@ -224,14 +237,14 @@ int jobq__redis_watch(void *handle, jobq_watch *watch)
     if (rc < 0)
         return rc;
 
-    /* The message of an earlier push may have been under way. The server has sent it before the
-     * reply that has just arrived, so read the messages again. */
+    /* A job that was pushed just before this call must be found, but its message may still have
+     * been in transit. The server sent it before its reply to find_work(), so look again. */
     jobq__redis_read_messages(watcher->waiter);
     if (watcher->has_message)
         rc = check_queues(store, watch);
-    if (rc == 0 && store->local.queues.count >= watcher->joined_queues + LEAVE_AFTER_QUEUES) {
+    if (rc == 0 && store->local.queues.count >= watcher->kept_queue_count + LEAVE_AFTER_QUEUES) {
         rc = jobq__redis_leave_idle_queues(store, watch);
-        watcher->joined_queues = store->local.queues.count;
+        watcher->kept_queue_count = store->local.queues.count;
     }
     return rc;
 }
@@ -249,6 +262,8 @@ static int64_t next_check_ms(const rds_watcher *watcher, int64_t after_ms)
     return next_ms;
 }
 
+/* Checks the queues if necessary and then sleeps once. JOBQ_WAIT_TIMEOUT means that nothing has
+ * happened yet. */
 static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -262,8 +277,8 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
             return rc;
         if (params->watch->is_due)
             return JOBQ_WAIT_JOBS;
-        /* A queue whose work is near is always due for a check. It must not end the sleep before
-         * timer_ms, which is the time of that work. */
+        /* Sleep until the next known work (timer_ms) or the next future check. Check times in the
+         * past belong to work that was reported early, and would cause a busy loop. */
         waiter->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
     }
     if (params->control_version && *params->control_version != store->control_version)

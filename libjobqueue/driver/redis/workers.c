@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists live workers. Each worker's store-wide description (list_workers.lua) is merged with its
- * lease in each queue (list_leases.lua).
+ * Lists the workers that are alive or still have reserved jobs. Redis has one description of each
+ * worker (list_workers.lua), and a separate lease in each queue that it uses (list_leases.lua).
+ * This file merges them into one row per worker.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -30,8 +31,10 @@ static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, 
     return *row && (*row)->id.p ? *row : NULL;
 }
 
-/* Merges a record into the worker's row, keeping the latest expiry and the earliest start. */
-static int read_worker(rds_store *store, worker_list *list, const rds_reply *reply)
+/* Merges a description or a lease into the worker's row. Both start with the id, the lease's
+ * expiry, the number of reserved jobs, the start time and the lease's length. The row gets the
+ * latest expiry, the sum of the jobs and the earliest start. */
+static int merge_worker(rds_store *store, worker_list *list, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
     jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&iter));
@@ -68,12 +71,12 @@ static void add_list_leases_script(const rds_visit *visit)
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, /* argc */ 0);
 }
 
-static int read_workers(const rds_visit *visit, const rds_reply *reply)
+static int merge_workers(const rds_visit *visit, const rds_reply *reply)
 {
     int rc = 0;
 
     for (size_t i = 0; i < reply->count && rc == 0; i++)
-        rc = read_worker(visit->store, visit->context, reply->item[i]);
+        rc = merge_worker(visit->store, visit->context, reply->item[i]);
     return rc;
 }
 
@@ -98,10 +101,10 @@ static int output_workers(worker_list *list)
 /* Merges the leases of all queues that have workers. A worker needs this list before it can recover
  * the jobs of expired leases, so one unreachable Cluster node must not make the call fail. If a
  * node is down, only the queues that this handle reserves from are read. */
-static int read_queue_workers(rds_store *store, worker_list *list)
+static int merge_queue_leases(rds_store *store, worker_list *list)
 {
     static const rds_visitor visitor = {
-        .add_script = add_list_leases_script, .read = read_workers, .idempotency = RDS_IDEMPOTENT};
+        .add_script = add_list_leases_script, .read = merge_workers, .idempotency = RDS_IDEMPOTENT};
     rds_names queues = {0};
     int rc = jobq__redis_read_queue_set(store, ":active_queues", &queues);
 
@@ -127,7 +130,7 @@ int jobq__redis_workers(void *store, jobq_batch *out)
         return rc;
     jobq__redis_begin_script(store, RDS_SCRIPT_LIST_WORKERS, NULL, 0, /* argc */ 0);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
-    rc = rc ? rc : read_workers(&(rds_visit){.store = store, .context = &list}, reply);
-    rc = rc ? rc : read_queue_workers(store, &list);
+    rc = rc ? rc : merge_workers(&(rds_visit){.store = store, .context = &list}, reply);
+    rc = rc ? rc : merge_queue_leases(store, &list);
     return rc ? rc : output_workers(&list);
 }

@@ -9,8 +9,12 @@
 #include "util/clock.h"
 #include "util/error.h"
 
+#define NONEXISTENT_KEY "!" /* a key suffix that nothing writes */
+
 /* ---- scripts --------------------------------------------------------------------------------- */
 
+/* Starts an EVALSHA, to which the caller adds `argc` arguments. The script derives its key names
+ * from KEYS, which holds "{prefix:queue}" for each of the n queues, or "{prefix}" if n is 0. */
 void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
                               size_t n, size_t argc)
 {
@@ -29,8 +33,8 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
      * missing during a migration. Declaring a second key that never exists therefore makes both
      * nodes reject the script until the migration has ended. */
     if (store->cluster)
-        jobq__redis_add_buf(conn, n ? jobq__redis_queue_key(store, queues[0], "!")
-                                    : jobq__redis_prefix_key(store, "!"));
+        jobq__redis_add_buf(conn, n ? jobq__redis_queue_key(store, queues[0], NONEXISTENT_KEY)
+                                    : jobq__redis_prefix_key(store, NONEXISTENT_KEY));
 }
 
 void jobq__redis_add_get(rds_store *store, const char *suffix)
@@ -41,7 +45,8 @@ void jobq__redis_add_get(rds_store *store, const char *suffix)
 
 /* ---- round trips ----------------------------------------------------------------------------- */
 
-/* Handles a failed round trip. Commands that were already sent may have been executed. */
+/* Disconnects after a failed round trip, and returns the error to report. That is JOBQ_EUNKNOWN
+ * instead of `rc` if the server may have executed commands that are not safe to repeat. */
 static int fail_round_trip(rds_store *store, int rc, rds_idempotency idempotency)
 {
     bool sent = store->conn.out_sent > 0;
@@ -99,6 +104,7 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
     return rc;
 }
 
+/* Sends the pipeline and reads n replies. Error replies are left for the caller to handle. */
 int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
                            rds_idempotency idempotency)
 {
@@ -108,6 +114,7 @@ int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
     jobq__arena_reset(&store->conn.arena);
     rc = store->cluster ? jobq__redis_cluster_round_trip(store, replies, n)
                         : jobq__redis_transact(&store->conn, n, replies, reply_deadline(store));
+    /* The Cluster client loads missing scripts itself. */
     for (size_t i = 0; i < n && rc == 0 && !store->cluster; i++)
         must_load = must_load || lacks_script(replies[i]);
     if (rc == 0 && must_load)
@@ -127,6 +134,7 @@ static int check_replies(rds_store *store, rds_reply **replies, size_t n)
     return 0;
 }
 
+/* Sends the pipeline, and fails if any reply is an error. replies_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotency idempotency)
 {
     const size_t n = store->conn.commands;
@@ -141,6 +149,7 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
     return rc ? rc : check_replies(store, replies, n);
 }
 
+/* Does the same for a pipeline of one command. */
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency)
 {
     int rc = jobq__redis_round_trip(store, reply_out, 1, idempotency);

@@ -25,18 +25,18 @@ typedef struct {
     rds_address address;
     rds_conn conn;
     rds_handshake handshake;
-    bool is_connecting; /* its request starts with the handshake */
-    bool is_queried;    /* its request ends with CLUSTER SLOTS */
-    bool is_master;     /* owns at least one slot */
-    bool needs_scripts; /* load the scripts before the next command */
-    size_t reply_count; /* expected in this round trip */
+    bool is_connecting;     /* its request starts with the handshake */
+    bool awaits_slot_table; /* its request ends with CLUSTER SLOTS */
+    bool is_master;         /* owns at least one slot */
+    bool needs_scripts;     /* load the scripts before the next command */
+    size_t reply_count;     /* expected in this round trip; 0 = the node is not needed for it */
     rds_reply **replies;
 } cluster_node;
 
 struct rds_cluster {
     cluster_node **nodes;
     size_t count;
-    size_t preferred;          /* the node that is queried for the slot table next */
+    size_t next_to_query;      /* the node that is queried for the slot table next */
     uint16_t owner[RDS_SLOTS]; /* index into `nodes`, or NO_OWNER */
     bool has_slot_table;       /* the slot table is loaded and not known to be stale */
 };
@@ -88,13 +88,13 @@ static int connect_node(rds_store *store, cluster_node *node)
         (node->conn.fd >= 0 && !jobq__redis_is_stale(&node->conn)))
         return 0;
     node->is_connecting = true;
-    node->is_queried = false;
+    node->awaits_slot_table = false;
     return jobq__redis_handshake_start(store, &node->conn, &node->address, &node->handshake);
 }
 
 /* Returns a node that has a request, or NULL. `only_needed` ignores the nodes that have no command
  * in this round trip. */
-static cluster_node *find_request(const rds_cluster *cluster, bool only_needed)
+static cluster_node *find_node_with_request(const rds_cluster *cluster, bool only_needed)
 {
     for (size_t i = 0; i < cluster->count; i++)
         if (jobq__redis_has_request(&cluster->nodes[i]->conn) &&
@@ -159,7 +159,8 @@ bool jobq__redis_cluster_is_up(const rds_store *store)
 /* ---- the slot table -------------------------------------------------------------------------- */
 
 /* Parses [first, last, [host, port, ...], replicas...]. An empty host means the queried node. */
-static int read_range(rds_cluster *cluster, const cluster_node *queried, const rds_reply *range)
+static int read_slot_range(rds_cluster *cluster, const cluster_node *queried,
+                           const rds_reply *range)
 {
     rds_iter iter = {range, 0}, fields;
     int64_t first = jobq__redis_next_int(&iter), last = jobq__redis_next_int(&iter);
@@ -189,7 +190,7 @@ static int read_range(rds_cluster *cluster, const cluster_node *queried, const r
     return 0;
 }
 
-static int read_table(rds_store *store, const cluster_node *queried, const rds_reply *reply)
+static int read_slot_table(rds_store *store, const cluster_node *queried, const rds_reply *reply)
 {
     rds_cluster *cluster = store->cluster;
     int rc = 0;
@@ -200,7 +201,7 @@ static int read_table(rds_store *store, const cluster_node *queried, const rds_r
     for (size_t i = 0; i < cluster->count; i++)
         cluster->nodes[i]->is_master = false;
     for (size_t i = 0; i < reply->count && rc == 0; i++)
-        rc = read_range(cluster, queried, reply->item[i]);
+        rc = read_slot_range(cluster, queried, reply->item[i]);
     if (rc == JOBQ_EPROTO)
         return jobq__redis_protocol_error(store);
     cluster->has_slot_table = rc == 0;
@@ -213,9 +214,9 @@ static int query_next_node(rds_store *store)
     rds_cluster *cluster = store->cluster;
 
     for (size_t i = 0; i < cluster->count; i++) {
-        cluster_node *node = cluster->nodes[cluster->preferred];
+        cluster_node *node = cluster->nodes[cluster->next_to_query];
 
-        cluster->preferred = (cluster->preferred + 1) % cluster->count;
+        cluster->next_to_query = (cluster->next_to_query + 1) % cluster->count;
         if (jobq__redis_has_request(&node->conn))
             continue;
         if (connect_node(store, node) < 0)
@@ -224,12 +225,13 @@ static int query_next_node(rds_store *store)
             jobq__redis_request_start(&node->conn);
         jobq__arena_reset(&node->conn.arena);
         jobq__redis_begin_command(&node->conn, "CLUSTER SLOTS", 0);
-        node->is_queried = true;
+        node->awaits_slot_table = true;
         break;
     }
     return 0;
 }
 
+/* Processes the replies of a completed request: the handshake, the slot table, or both. */
 static int finish_request(rds_store *store, cluster_node *node)
 {
     const rds_request *request = &node->conn.request;
@@ -238,13 +240,13 @@ static int finish_request(rds_store *store, cluster_node *node)
                  : 0;
 
     node->is_connecting = false;
-    if (rc < 0 || !node->is_queried)
+    if (rc < 0 || !node->awaits_slot_table)
         return rc;
-    rc = read_table(store, node, request->replies[request->reply_count - 1]);
+    rc = read_slot_table(store, node, request->replies[request->reply_count - 1]);
     if (rc < 0)
         jobq__redis_close_conn(&node->conn);
     else
-        store->cluster->preferred = node_index(store->cluster, node);
+        store->cluster->next_to_query = node_index(store->cluster, node);
     return rc;
 }
 
@@ -273,22 +275,23 @@ static int64_t next_query_time(int64_t deadline_ms)
     return jobq__earliest(jobq__clock_mono_ms() + QUERY_INTERVAL_MS, deadline_ms);
 }
 
-/* Queries one more node after each failure or interval, and takes the first table that arrives. A
- * configuration error would occur on every node, so it ends the search. */
-static int load_table(rds_store *store, int64_t deadline_ms)
+/* Loads the slot table from whichever node answers first. It starts with one node, and asks a
+ * further one after each failure or QUERY_INTERVAL_MS. A configuration error would occur on every
+ * node, so it ends the search. */
+static int load_slot_table(rds_store *store, int64_t deadline_ms)
 {
     rds_cluster *cluster = store->cluster;
     int rc = 0;
 
     for (size_t i = 0; !cluster->has_slot_table && rc != JOBQ_ECONF && rc != JOBQ_ENOMEM; i++) {
-        cluster_node *node = find_request(cluster, /* only_needed */ false);
+        cluster_node *node = find_node_with_request(cluster, /* only_needed */ false);
 
         if (node && jobq__clock_mono_ms() >= deadline_ms) {
             rc = jobq__redis_request_time_out(&node->conn);
             break;
         }
         if (!node && i >= cluster->count)
-            break;
+            break; /* every node has failed */
         rc = i < cluster->count ? query_next_node(store) : 0;
         rc = rc ? rc : await_node(store, next_query_time(deadline_ms), &node);
     }
@@ -296,11 +299,11 @@ static int load_table(rds_store *store, int64_t deadline_ms)
     return rc;
 }
 
-int jobq__redis_cluster_ready(rds_store *store)
+int jobq__redis_ensure_slot_table(rds_store *store)
 {
     const int64_t deadline = jobq__redis_connect_deadline(store);
 
-    return store->cluster->has_slot_table ? 0 : load_table(store, deadline);
+    return store->cluster->has_slot_table ? 0 : load_slot_table(store, deadline);
 }
 
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max)
@@ -336,7 +339,7 @@ static int unassigned_slot_error(rds_store *store, jobq_slice key)
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out)
 {
     const cluster_node *node;
-    int rc = jobq__redis_cluster_ready(store);
+    int rc = jobq__redis_ensure_slot_table(store);
 
     if (rc < 0)
         return rc;
@@ -378,7 +381,8 @@ static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sen
     return find_or_add_node(cluster, &address);
 }
 
-/* Returns true if the command must be resent, or false if the reply is final. */
+/* Returns false if the reply is final. Otherwise notes what must change before the command is
+ * resent (its node, or the loaded scripts), and returns true. */
 static bool prepare_retry(rds_store *store, pending_command *entry, const rds_reply *reply)
 {
     rds_cluster *cluster = store->cluster;
@@ -405,6 +409,8 @@ static bool prepare_retry(rds_store *store, pending_command *entry, const rds_re
     return true;
 }
 
+/* If the reply shows that slots have moved or are unavailable, marks the slot table as stale and
+ * returns true. */
 bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply)
 {
     const bool has_changed = is_redirect(reply) || jobq__redis_is_error(reply, "TRYAGAIN") ||
@@ -457,7 +463,7 @@ static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
 }
 
 /* Whether a node that has a command in this round trip is not connected yet. */
-static bool is_connecting(const rds_cluster *cluster)
+static bool is_needed_node_connecting(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)
         if (cluster->nodes[i]->reply_count && cluster->nodes[i]->is_connecting)
@@ -465,10 +471,11 @@ static bool is_connecting(const rds_cluster *cluster)
     return false;
 }
 
-/* Connects to all required nodes first, so that a failure leaves no command executed.
+/* Assigns the commands to nodes and waits until all of those are connected. Nothing is sent before
+ * that, so a failure to connect leaves no command half done.
  *
- * An unresponsive node may have been replaced, so the slot table is reloaded meanwhile. That is not
- * possible when commands are resent, because it would free the earlier replies. */
+ * A node that does not respond may have been replaced in a failover. Other nodes are therefore
+ * asked for a new slot table during the wait, and the commands are then assigned again. */
 static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
@@ -476,18 +483,23 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
     int rc = assign_nodes(store, pending, n);
 
     while (rc == 0) {
-        cluster_node *awaited = find_request(store->cluster, /* only_needed */ true), *ended;
+        cluster_node *awaited = find_node_with_request(store->cluster, /* only_needed */ true),
+                     *ended;
 
         if (!awaited)
             break;
         rc = await_node(store, query_at_ms, &ended);
         if (ended) {
-            if (rc == 0 || !ended->reply_count) /* after a failed query, the old table remains */
+            /* The failure of a node that was only asked for the slot table is ignored. */
+            if (rc == 0 || !ended->reply_count)
                 rc = assign_nodes(store, pending, n);
         } else if (query_at_ms == deadline_ms) {
             rc = jobq__redis_request_time_out(&awaited->conn);
         } else {
-            if (!store->conn.out_sent && is_connecting(store->cluster))
+            const bool is_first_attempt = store->conn.out_sent == 0;
+
+            /* A query frees the replies of its node, which a later attempt must keep. */
+            if (is_first_attempt && is_needed_node_connecting(store->cluster))
                 query_next_node(store);
             query_at_ms = next_query_time(deadline_ms);
         }
@@ -545,7 +557,7 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
     }
     for (size_t i = 0; i < n; i++)
         pipeline_on_node(store, &pending[i]);
-    /* from here on, the commands may have been executed */
+    /* This tells the caller that, after a failure, the commands may have been executed. */
     store->conn.out_sent = store->conn.out.n;
     for (size_t i = 0; i < cluster->count && rc == 0; i++)
         if (cluster->nodes[i]->reply_count)
@@ -553,7 +565,8 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
     return rc ? rc : receive_all(store, deadline_ms);
 }
 
-/* Stores the replies and returns the number of commands to resend. */
+/* Stores the replies, moves the commands that must be resent to the front of `pending`, and returns
+ * their number. */
 static size_t collect_replies(rds_store *store, pending_command *pending, size_t n,
                               rds_reply **replies)
 {
@@ -569,6 +582,7 @@ static size_t collect_replies(rds_store *store, pending_command *pending, size_t
     return retry_count;
 }
 
+/* Runs the n commands in store->conn, which on a Cluster is only a buffer without a socket. */
 int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t n)
 {
     rds_cluster *cluster = store->cluster;
@@ -583,9 +597,9 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
         jobq__arena_reset(&cluster->nodes[i]->conn.arena);
     for (size_t i = 0; i < n; i++)
         pending[i] = (pending_command){.command = i};
-    for (int round = 0; n > 0; round++) {
+    for (int attempt = 0; n > 0; attempt++) {
         rc = connect_nodes(store, pending, n);
-        if (round == 0) /* the time for connecting is not part of read_timeout */
+        if (attempt == 0) /* the time for connecting is not part of read_timeout */
             deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
         rc = rc ? rc : send_and_receive(store, pending, n, deadline);
         if (rc < 0)
@@ -593,7 +607,7 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
         n = collect_replies(store, pending, n, replies);
         if (n > 0 && jobq__clock_mono_ms() >= deadline)
             return 0; /* the last error replies are final */
-        if (n > 0 && round >= IMMEDIATE_RETRIES)
+        if (n > 0 && attempt >= IMMEDIATE_RETRIES)
             poll(NULL, 0, RETRY_DELAY_MS);
     }
     return rc;

@@ -2,6 +2,9 @@
  *
  * One connection to a Redis server: pipelined commands, parsed replies and TLS. Deadlines are
  * milliseconds on the monotonic clock.
+ *
+ * Commands are first collected in a buffer, the pipeline. They are then either sent with blocking
+ * calls (jobq__redis_transact), or run as a non-blocking "request" (rds_request).
  */
 #ifndef JOBQ_DRIVER_REDIS_CONN_H
 #define JOBQ_DRIVER_REDIS_CONN_H
@@ -34,7 +37,8 @@ typedef struct {
 } rds_iter;
 bool jobq__redis_has_next(const rds_iter *iter);
 int64_t jobq__redis_next_int(rds_iter *iter);
-/* For times and counts that are added to others. Clamps them to JOBQ__REPLY_NUMBER_LIMIT. */
+/* Like jobq__redis_next_int, but clamps the value to +/-JOBQ__REPLY_NUMBER_LIMIT, so that sums of
+ * times or counts cannot overflow. */
 int64_t jobq__redis_next_bounded(rds_iter *iter);
 jobq_slice jobq__redis_next_string(rds_iter *iter);
 int64_t jobq__redis_next_time(rds_iter *iter);      /* converts a TIME reply to milliseconds */
@@ -68,14 +72,15 @@ typedef struct {
     rds_tls *tls;
     void *reader;      /* hiredis' redisReader */
     jobq__arena arena; /* holds the replies until the next round trip */
-    bool arena_failed;
-    jobq__buf out;   /* pipelined commands, kept until their replies arrive */
-    size_t out_sent; /* bytes of `out` already sent */
-    size_t *starts;  /* offset of each command in `out` */
+    bool arena_failed; /* the parser ran out of memory */
+    jobq__buf out;     /* pipelined commands, kept until their replies arrive */
+    size_t out_sent;   /* bytes of `out` already sent */
+    size_t *starts;    /* offset of each command in `out` */
     size_t commands, commands_capacity;
     rds_request request;
 } rds_conn;
 
+/* The reply parser (reply.c). It allocates the replies in conn->arena. */
 void *jobq__redis_reader_new(rds_conn *conn); /* NULL if out of memory */
 void jobq__redis_reader_free(void *reader);
 int jobq__redis_reader_feed(void *reader, const char *p, size_t n);
@@ -117,8 +122,9 @@ void jobq__redis_reset_pipeline(rds_conn *conn);
  * caller then pipelines the commands. */
 int jobq__redis_open_conn(rds_tls_settings *tls, const rds_address *address, rds_conn *conn);
 void jobq__redis_request_start(rds_conn *conn);
-/* Continues up to RDS_MAX_REQUESTS requests until one ends, and returns its result. A failure
- * closes that connection. Always sets *index_out: to n if the deadline passed first. */
+/* Drives the requests of n connections (at most RDS_MAX_REQUESTS) until one ends. Returns its
+ * result and sets *index_out to its index. A failure closes that connection. If the deadline passes
+ * first, returns 0 and sets *index_out to n. */
 int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
                              size_t *index_out);
 /* Closes the connection, and returns JOBQ_ECONNECT with a message about the unfinished stage. */
@@ -142,6 +148,6 @@ void jobq__redis_tls_end(rds_tls *tls);
 /* Like send() and recv(). After EAGAIN, *events_out holds the events to poll for. */
 ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *events_out);
 ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out);
-bool jobq__redis_tls_pending(rds_tls *tls);
+bool jobq__redis_tls_pending(rds_tls *tls); /* input is buffered where poll() cannot see it */
 
 #endif

@@ -19,7 +19,7 @@
 /* The prefix that includes/user_script.lua gives to errors in the application's Lua code. */
 #define USER_SCRIPT_ERROR "USERSCRIPT"
 
-/* The first match wins. A pattern that contains a space may occur anywhere in the message. */
+/* The first pattern for which error_matches() is true applies. The empty one matches everything. */
 static const struct {
     const char *pattern;
     int code, flags;
@@ -42,7 +42,7 @@ static const struct {
     {"NOPERM", JOBQ_ECONF, JOBQ__FATAL, true},
     {SCRIPT_NOT_ALLOWED, JOBQ_ECONF, JOBQ__FATAL, true},
     {ACL_FAILURE, JOBQ_ECONF, JOBQ__FATAL, true},
-    {"MOVED", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* redirects timed out */
+    {"MOVED", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* still redirected at the deadline */
     {"ASK", JOBQ_EIO, JOBQ__RETRYABLE, true},
     {"CROSSSLOT", JOBQ_ECONF, JOBQ__FATAL, true},
     {"ERR max number of clients", JOBQ_ECONNECT, JOBQ__RETRYABLE, true},
@@ -54,7 +54,11 @@ static const struct {
     {"", JOBQ_EPROTO, 0, false},
 };
 
-/* Redis 6 wraps errors in scripts: "ERR Error running script ... -OOM command not allowed". */
+/* Whether an error message has the pattern in one of three positions:
+ *   - at its start, as a whole error code ("BUSY" does not match "BUSYGROUP")
+ *   - anywhere in a generic "ERR" message, if the pattern has several words
+ *   - after ": -", where Redis 6 puts an error that occurred inside a script:
+ *     "ERR Error running script ...: -OOM command not allowed" */
 static bool error_matches(const char *message, const char *pattern)
 {
     size_t n = strlen(pattern);
@@ -79,7 +83,8 @@ static bool is_permission_error(const char *message)
            error_matches(message, ACL_FAILURE);
 }
 
-/* Redis 7 appends the script's hash and a line number to an error. */
+/* Returns the length of a message without the script's hash and line number that Redis 7
+ * appends. */
 static size_t length_without_location(const char *message)
 {
     static const char pattern[] = " script: ";
@@ -90,6 +95,7 @@ static size_t length_without_location(const char *message)
     return strlen(message);
 }
 
+/* Sets and returns the library error for a reply. Also disconnects if reconnecting could help. */
 int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
 {
     const char *message = reply->type == RDS_ERROR ? reply->p : "unexpected reply from the server";
@@ -99,7 +105,7 @@ int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
     while (!error_matches(message, error_map[i].pattern))
         i++;
     if (error_matches(message, USER_SCRIPT_ERROR) && n > (int)sizeof(USER_SCRIPT_ERROR)) {
-        message += sizeof(USER_SCRIPT_ERROR);
+        message += sizeof(USER_SCRIPT_ERROR); /* skips the prefix and the space after it */
         n -= (int)sizeof(USER_SCRIPT_ERROR);
     }
     if (error_map[i].reconnect)
@@ -133,6 +139,7 @@ int jobq__redis_config_error(const char *fmt, ...)
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", message);
 }
 
+/* Turns the current error into JOBQ_EUNKNOWN, which means that a write may have taken effect. */
 int jobq__redis_unknown_outcome(const char *explanation)
 {
     struct jobq_error cause;

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses replies with the hiredis reader, allocating the values in the connection's arena.
+ * Parses replies with the hiredis reader, and reads values from them. The make_* callbacks allocate
+ * in the connection's arena, so all replies of a round trip are freed at once.
  */
 #include <hiredis/hiredis.h>
 
 #include "driver/redis/redis.h"
 #include "driver/reply_check.h"
 
-enum { ELEMENTS_MAX = 1 << 22 };
+enum { ELEMENTS_MAX = 1 << 22, NUMBER_LENGTH_LIMIT = 32 };
 
 #if HIREDIS_MAJOR >= 1
 typedef size_t element_count;
@@ -135,6 +136,7 @@ int jobq__redis_reader_feed(void *reader, const char *p, size_t n)
     return redisReaderFeed(reader, p, n) == REDIS_OK ? 0 : -1;
 }
 
+/* Returns 1 for a reply, 0 if more input is needed, or -1 for an error. */
 int jobq__redis_reader_next(void *reader, rds_reply **reply_out)
 {
     void *value = NULL;
@@ -159,13 +161,14 @@ static const rds_reply *next_item(rds_iter *iter)
     return jobq__redis_has_next(iter) ? iter->array->item[iter->position++] : NULL;
 }
 
+/* Returns the value of an integer reply or of the leading digits of a string, and otherwise 0. */
 int64_t jobq__redis_to_int(const rds_reply *reply)
 {
     uint64_t n = 0;
 
     if (reply->type == RDS_INTEGER)
         return reply->integer;
-    if (reply->type == RDS_STRING && reply->n < 32) {
+    if (reply->type == RDS_STRING && reply->n < NUMBER_LENGTH_LIMIT) {
         for (size_t i = 0; i < reply->n && reply->p[i] >= '0' && reply->p[i] <= '9'; i++)
             n = n * 10 + (uint64_t)(reply->p[i] - '0');
     }
@@ -179,6 +182,7 @@ int64_t jobq__redis_next_int(rds_iter *iter)
     return reply ? jobq__redis_to_int(reply) : 0;
 }
 
+/* Reads an integer and clamps it, so that a corrupt value cannot overflow the caller's sums. */
 int64_t jobq__redis_next_bounded(rds_iter *iter)
 {
     const int64_t n = jobq__redis_next_int(iter), limit = JOBQ__REPLY_NUMBER_LIMIT;
@@ -186,6 +190,7 @@ int64_t jobq__redis_next_bounded(rds_iter *iter)
     return jobq__max(-limit, jobq__min(n, limit));
 }
 
+/* Converts the reply to TIME to milliseconds. Returns 0 if it is implausible. */
 int64_t jobq__redis_next_time(rds_iter *iter)
 {
     const int64_t seconds = jobq__redis_next_int(iter), us = jobq__redis_next_int(iter);

@@ -43,7 +43,7 @@ static void set_options(int fd)
 
 static int connect_error(const rds_address *address, int error)
 {
-    if (address->port == 0)
+    if (address->port == 0) /* a Unix socket */
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", error,
                                       "redis: cannot connect to %s: %s", address->host,
                                       strerror(error));
@@ -77,7 +77,8 @@ static int connect_unix(rds_conn *conn)
     return error ? connect_error(&conn->request.address, error) : 0;
 }
 
-/* Fails with `error`, an errno value, if the host has no further address. */
+/* Tries the host's remaining addresses until a connection attempt starts. `error` is the errno
+ * value of the previous attempt, which is reported if no address remains. It must not be 0. */
 static int connect_next_address(rds_conn *conn, int error)
 {
     rds_request *request = &conn->request;
@@ -145,6 +146,7 @@ static int finish_connecting(rds_conn *conn)
     return request->tls ? jobq__redis_tls_start(request->tls, request->address.host, conn) : 0;
 }
 
+/* Reads the replies that have arrived, and ends the request once all are there. */
 static int receive_replies(rds_conn *conn)
 {
     rds_request *request = &conn->request;
@@ -186,6 +188,7 @@ static int advance_request(rds_conn *conn, int64_t deadline_ms)
     }
 }
 
+/* Turns an I/O error or a timeout into JOBQ_ECONNECT, and returns other results unchanged. */
 int jobq__redis_as_connect_error(int rc)
 {
     struct jobq_error cause;
@@ -217,6 +220,8 @@ static size_t poll_requests(rds_conn *const *conns, size_t n, int64_t deadline_m
     return i;
 }
 
+/* Drives the requests until one ends, and returns its result with its index in *index_out. If the
+ * deadline passes first, returns 0 and sets *index_out to n. */
 int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
                              size_t *index_out)
 {
@@ -236,6 +241,7 @@ int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_
     }
 }
 
+/* Gives up on a request: closes its connection and reports the stage that timed out. */
 int jobq__redis_request_time_out(rds_conn *conn)
 {
     const rds_request *request = &conn->request;

@@ -18,10 +18,10 @@
 
 enum {
     SENTINEL_PORT = 26379,
-    RECHECK_TIMEOUT_MS = 1000, /* per sentinel */
+    RECHECK_TIMEOUT_MS = 1000, /* per sentinel, for a routine query while the master works */
     MIN_EXTRA_WAIT_MS = 250,   /* for the other sentinels, once one has replied */
-    PROMOTION_WAIT_MS = 3000,
-    RECHECK_MS = 10000, /* in case the subscriptions are half-open */
+    PROMOTION_WAIT_MS = 3000,  /* for a failover to name the new master */
+    RECHECK_MS = 10000,        /* between queries, in case a subscription has died silently */
     MAX_SENTINELS = 16,
 };
 
@@ -33,15 +33,16 @@ struct rds_sentinels {
     rds_conn conns[MAX_SENTINELS]; /* subscribed to failover events */
     size_t count;
     int64_t response_ms; /* how long the first reply to the last query took */
-    int64_t checked_ms;  /* monotonic clock */
+    int64_t checked_ms;  /* monotonic time of the last query */
     bool has_event;      /* since checked_ms */
 };
 
+/* What one sentinel says about the master. */
 typedef struct {
     rds_address master;
-    int64_t epoch;  /* the view with the highest epoch is the newest */
+    int64_t epoch;  /* the report with the highest epoch is the newest */
     bool promoting; /* a failover has started, and the new master is not known yet */
-} master_view;
+} master_report;
 
 int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_settings *tls,
                                rds_sentinels **out)
@@ -97,7 +98,7 @@ void jobq__redis_sentinels_free(rds_sentinels *sentinels)
     jobq__free(sentinels);
 }
 
-static void add_command(const rds_sentinels *sentinels, rds_conn *conn, const char *command)
+static void add_master_command(const rds_sentinels *sentinels, rds_conn *conn, const char *command)
 {
     jobq__redis_begin_command(conn, command, 1);
     jobq__redis_add_slice(conn, sentinels->master_name);
@@ -181,8 +182,8 @@ static int start_query(rds_sentinels *sentinels, size_t index)
     if (rc < 0)
         return rc;
     jobq__arena_reset(&conn->arena);
-    add_command(sentinels, conn, "SENTINEL MASTER");
-    add_command(sentinels, conn, "SENTINEL GET-MASTER-ADDR-BY-NAME");
+    add_master_command(sentinels, conn, "SENTINEL MASTER");
+    add_master_command(sentinels, conn, "SENTINEL GET-MASTER-ADDR-BY-NAME");
     for (size_t i = 0; i < EVENT_COUNT; i++) {
         jobq__redis_begin_command(conn, "SUBSCRIBE", 1);
         jobq__redis_add_string(conn, events[i]);
@@ -190,7 +191,8 @@ static int start_query(rds_sentinels *sentinels, size_t index)
     return 0;
 }
 
-static int read_view(rds_sentinels *sentinels, size_t index, master_view *out)
+/* Parses the replies to start_query(). They are the last ones, because a login may precede them. */
+static int read_report(rds_sentinels *sentinels, size_t index, master_report *out)
 {
     rds_conn *conn = &sentinels->conns[index];
     rds_reply **replies = conn->request.replies + conn->request.reply_count - QUERY_COMMANDS;
@@ -204,6 +206,8 @@ static int read_view(rds_sentinels *sentinels, size_t index, master_view *out)
         return rc;
     }
     out->epoch = strtoll(field_value(replies[MASTER_REPLY], "config-epoch"), NULL, 10);
+    /* During a failover, SENTINEL MASTER keeps the old address, while GET-MASTER-ADDR-BY-NAME
+     * changes as soon as a replica is promoted. Equal addresses mean that this is still to come. */
     out->promoting =
         strstr(field_value(replies[MASTER_REPLY], "flags"), "failover_in_progress") &&
         strcmp(field_value(replies[MASTER_REPLY], "ip"), out->master.host) == 0 &&
@@ -211,9 +215,10 @@ static int read_view(rds_sentinels *sentinels, size_t index, master_view *out)
     return 0;
 }
 
-/* Queries all sentinels at once. The first reply may take until the deadline. It shows how slow the
- * network is, and thus how much longer the others may need. */
-static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t deadline_ms)
+/* Queries all sentinels at once, and sets *newest to the most recent report. Fails only if none
+ * gives a valid one. After the first report, the others get only a little more time (more on a slow
+ * network), so that a dead sentinel does not delay every query until the deadline. */
+static int query_all(rds_sentinels *sentinels, master_report *newest, int64_t deadline_ms)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
     bool has_reply = false;
@@ -222,13 +227,13 @@ static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t dead
     for (size_t i = 0; i < sentinels->count; i++)
         rc = start_query(sentinels, i);
     for (;;) {
-        master_view view = {0};
+        master_report report = {0};
         size_t index;
         const int result = await_sentinel(sentinels->conns, sentinels->count, deadline_ms, &index);
 
         if (index == sentinels->count)
             break;
-        rc = result ? result : read_view(sentinels, index, &view);
+        rc = result ? result : read_report(sentinels, index, &report);
         if (rc < 0)
             continue;
         if (!has_reply) {
@@ -238,9 +243,9 @@ static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t dead
             deadline_ms = jobq__earliest(deadline_ms,
                                          now_ms + MIN_EXTRA_WAIT_MS + sentinels->response_ms / 4);
         }
-        if (!has_reply || view.epoch > newest->epoch ||
-            (view.epoch == newest->epoch && view.promoting))
-            *newest = view;
+        if (!has_reply || report.epoch > newest->epoch ||
+            (report.epoch == newest->epoch && report.promoting))
+            *newest = report;
         has_reply = true;
     }
     sentinels->checked_ms = jobq__clock_mono_ms();
@@ -271,15 +276,18 @@ static bool wait_for_event(rds_sentinels *sentinels, int64_t deadline_ms)
     return n > 0;
 }
 
+/* Sets *out to the current master. `is_connected` says that the caller has a working connection and
+ * only wants to verify that its server is still the master. */
 int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
                             int64_t deadline_ms)
 {
     const int64_t give_up_ms =
         jobq__earliest(jobq__clock_mono_ms() + PROMOTION_WAIT_MS, deadline_ms);
-    master_view view = {0};
+    master_report report = {0};
     int rc;
 
-    /* Unresponsive sentinels must not keep a working connection idle for a long connect_timeout. */
+    /* A routine check gets a shorter deadline, so that unresponsive sentinels do not stall a
+     * working connection for the whole connect_timeout. */
     if (is_connected && !jobq__redis_sentinels_have_event(sentinels))
         deadline_ms =
             jobq__earliest(deadline_ms, jobq__clock_mono_ms() + 2 * sentinels->response_ms +
@@ -287,11 +295,11 @@ int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_add
     /* Wait for a failover in progress, because writes to the old master would be lost. If the
      * failover takes too long, the old master stays in use. */
     do
-        rc = query_all(sentinels, &view, deadline_ms);
-    while (rc == 0 && view.promoting && jobq__clock_mono_ms() < give_up_ms &&
+        rc = query_all(sentinels, &report, deadline_ms);
+    while (rc == 0 && report.promoting && jobq__clock_mono_ms() < give_up_ms &&
            wait_for_event(sentinels, give_up_ms));
     if (rc == 0)
-        *out = view.master;
+        *out = report.master;
     return rc;
 }
 
@@ -319,9 +327,9 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
     for (size_t i = 0; i < sentinels->count; i++) {
         conns[i] = (rds_conn){.fd = -1};
         if (connect_sentinel(sentinels, i, &conns[i]) == 0)
-            add_command(sentinels, &conns[i], "SENTINEL CKQUORUM");
+            add_master_command(sentinels, &conns[i], "SENTINEL CKQUORUM");
     }
-    while (index < sentinels->count)
+    while (index < sentinels->count) /* until no request is left */
         await_sentinel(conns, sentinels->count, deadline_ms, &index);
     for (size_t i = 0; i < sentinels->count; i++) {
         if (conns[i].fd < 0) {

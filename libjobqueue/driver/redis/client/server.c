@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads the server's product, version, mode and start time from INFO. An unsuitable server is
- * rejected on connecting. The start time lets workers keep their jobs while they reconnect after a
- * restart.
+ * rejected on connecting.
+ *
+ * Workers cannot renew their leases while Redis is down. The scripts therefore use the start time
+ * to give them one lease period to reconnect before their jobs go to other workers.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +15,7 @@
 
 enum { MIN_VERSION = 60200 }; /* 6.2.0, as read_version() encodes it */
 
+/* Returns the value in the line "name:value" of an INFO reply, or an empty slice. */
 jobq_slice jobq__redis_info(const char *info, const char *name)
 {
     const size_t n = strlen(name);
@@ -30,6 +33,7 @@ static int64_t info_int(const char *info, const char *name)
     return strtoll(jobq__redis_info(info, name).p, NULL, 10);
 }
 
+/* Returns major * 10000 + minor * 100 + patch, or 0 if INFO has no version. */
 static int read_version(const char *info)
 {
     const char *p = jobq__redis_info(info, "redis_version").p;
@@ -87,6 +91,8 @@ static int check_version_and_mode(const char *info, bool cluster)
     return 0;
 }
 
+/* Validates the server and stores its start time, given the replies to INFO and TIME. Both steps
+ * are skipped if the account may not run INFO. */
 int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time)
 {
     rds_iter iter = {time, 0};
@@ -101,8 +107,9 @@ int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_
     if (rc < 0)
         return rc;
     uptime_s = info_int(info->p, "uptime_in_seconds");
+    /* The clock in INFO is preferred to TIME, because it was read together with the uptime. */
     now_us = info_int(info->p, "server_time_usec");
-    now_s = now_us ? now_us / 1000000 : jobq__redis_next_int(&iter); /* sampled with uptime */
+    now_s = now_us ? now_us / 1000000 : jobq__redis_next_int(&iter);
     if (!store->cluster || store->started_at_ms < (now_s - uptime_s) * 1000)
         store->started_at_ms = (now_s - uptime_s) * 1000; /* on a Cluster, the latest start */
     return 0;

@@ -33,7 +33,8 @@ int jobq__redis_slot(const char *key, size_t n)
     return crc16(key, n) % RDS_SLOTS;
 }
 
-/* `command` is in RESP format: "*2\r\n$3\r\nGET\r\n..." */
+/* Returns the first key of an encoded command ("*2\r\n$3\r\nGET\r\n..."), or a NULL slice. All keys
+ * of this driver start with a hash tag, so that is the first argument that starts with "{". */
 jobq_slice jobq__redis_key_of(const char *command, size_t n)
 {
     const char *p = memchr(command, '\n', n), *end = command + n;
@@ -53,6 +54,8 @@ jobq_slice jobq__redis_key_of(const char *command, size_t n)
     return jobq__slice(NULL, 0);
 }
 
+/* Parses the first "host", "host:port" or "[ipv6]:port" of a comma-separated list, and advances
+ * *list past it. Returns false if it is invalid. */
 bool jobq__redis_next_address(const char **list, int default_port, rds_address *out)
 {
     size_t n = strcspn(*list, ","), host_n;
@@ -79,7 +82,8 @@ bool jobq__redis_next_address(const char **list, int default_port, rds_address *
     return true;
 }
 
-/* If there is only one host, the DSN parser has already split off its port. */
+/* Does the same for the hosts of a DSN. If there is only one host, the DSN parser has already split
+ * off its port. */
 bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, int default_port,
                            rds_address *out)
 {

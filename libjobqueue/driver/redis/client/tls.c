@@ -16,6 +16,8 @@
 #include "util/bundled.h"
 #include "util/error.h"
 
+enum { MAX_WRITE_SIZE = 1 << 30 }; /* SSL_write() takes an int */
+
 struct rds_tls_settings {
     const jobq_driver_config *config;
     X509_STORE *system_cas; /* NULL until a connection needs them */
@@ -53,6 +55,7 @@ static int bio_read(BIO *bio, char *p, int n)
     return (int)received;
 }
 
+/* OpenSSL requires a flush to succeed. No other control operation is supported. */
 static long bio_control(BIO *bio, int operation, long n, void *p)
 {
     (void)bio;
@@ -104,7 +107,7 @@ ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *even
 {
     ERR_clear_error();
     errno = 0;
-    return convert_result(tls, SSL_write(tls->ssl, p, n > (1 << 30) ? 1 << 30 : (int)n),
+    return convert_result(tls, SSL_write(tls->ssl, p, n > MAX_WRITE_SIZE ? MAX_WRITE_SIZE : (int)n),
                           events_out);
 }
 
@@ -150,8 +153,8 @@ void jobq__redis_tls_settings_free(rds_tls_settings *settings)
     jobq__free(settings);
 }
 
-/* Parsing the system's certificates takes tens of milliseconds, so connections share them. `file`
- * is NULL for OpenSSL's default locations. */
+/* Makes `context` trust the system's CAs. Parsing the system's certificates takes tens of
+ * milliseconds, so connections share them. `file` is NULL for OpenSSL's default locations. */
 static bool use_system_cas(rds_tls_settings *settings, const char *file, SSL_CTX *context)
 {
     if (settings->system_cas) {
@@ -166,7 +169,8 @@ static bool use_system_cas(rds_tls_settings *settings, const char *file, SSL_CTX
     return true;
 }
 
-/* The files that the DSN names are read for each connection, because they may have been renewed. */
+/* Loads the CAs and the client certificate and key. The files that the DSN names are read for each
+ * connection, because they may have been renewed. */
 static int load_files(rds_tls_settings *settings, SSL_CTX *context)
 {
     const jobq_driver_config *config = settings->config;
@@ -240,6 +244,8 @@ static int handshake_error(rds_tls *tls)
     return tls_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
 }
 
+/* Continues the handshake. Sets *events_out to the events to poll for, or to 0 once it is
+ * complete. */
 int jobq__redis_tls_handshake(rds_tls *tls, short *events_out)
 {
     ssize_t n;

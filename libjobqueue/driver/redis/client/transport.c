@@ -74,7 +74,8 @@ void jobq__redis_reset_pipeline(rds_conn *conn)
     conn->out_sent = conn->commands = 0;
 }
 
-/* This runs for every argument, so it avoids snprintf(). */
+/* Writes n in decimal so that it ends just before `end`, and returns its start. This runs for every
+ * argument, so it avoids snprintf(). */
 char *jobq__redis_format_backwards(char *end, uint64_t n)
 {
     do {
@@ -96,6 +97,8 @@ static void add_length_line(jobq__buf *out, char type, uint64_t length)
     jobq__buf_add(out, start, (size_t)(end - start));
 }
 
+/* Starts a command with the space-separated `words`. The caller then adds `argc` arguments. An
+ * allocation failure is reported when the pipeline is sent. */
 void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
 {
     if (conn->commands == conn->commands_capacity) {
@@ -183,7 +186,8 @@ static bool is_transient(int error)
     return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
 
-/* An idle connection is readable only if it was closed or a TLS control message has arrived. */
+/* Whether the server has closed an idle connection. An idle connection is readable only if it was
+ * closed or a TLS control message has arrived. */
 bool jobq__redis_is_stale(rds_conn *conn)
 {
     struct pollfd p = {.fd = conn->fd, .events = POLLIN};
@@ -194,8 +198,8 @@ bool jobq__redis_is_stale(rds_conn *conn)
     return !conn->tls || read_some(conn, &events) >= 0 || !is_transient(errno);
 }
 
-/* Also reads, because the server may stop reading a large pipeline until its replies are
- * consumed. */
+/* Writes part of the pipeline, or waits until that is possible. While waiting it also reads,
+ * because the server may stop reading a large pipeline until its replies are consumed. */
 static int send_step(rds_conn *conn, int64_t deadline_ms)
 {
     short events, read_events = 0;
@@ -231,6 +235,7 @@ int jobq__redis_send(rds_conn *conn, int64_t deadline_ms)
     return rc;
 }
 
+/* Returns 1 for a complete reply, 0 if more input is needed, or an error. */
 static int parse_reply(rds_conn *conn, rds_reply **reply_out)
 {
     int rc = jobq__redis_reader_next(conn->reader, reply_out);
@@ -289,6 +294,7 @@ int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t 
     return rc ? rc : jobq__redis_receive(conn, n, replies, deadline_ms);
 }
 
+/* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out)
 {
     short events;
