@@ -9,7 +9,7 @@
 #include "driver/mysql/sql/queries/activity.sql.inc"
 #include "util/clock.h"
 
-/* The parameters of one row of SQL_ACTIVITY_ADD. */
+/* The parameters of one row of SQL_ACTIVITY_ADD. The sums take JOBQ_ACTIVITY_SUMS positions. */
 enum { KIND, QUEUE, AT, LABEL, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, ROW_SIZE };
 enum { COMPACT_INTERVAL_MS = 60000 };
 
@@ -42,8 +42,8 @@ static int insert_entries(mysql_store *store, void *context)
     return jobq__mysql_insert_rows(store, SQL_ACTIVITY_ADD, args, ROW_SIZE, list->count);
 }
 
-/* Every process that runs jobs calls this regularly. It therefore also compacts the rows that track
- * the size of limited queues (capacity.c). */
+/* Adds the entries. Every process that runs jobs calls this regularly, so it also does an unrelated
+ * periodic task: merging the rows that track the size of queues with a capacity (capacity.c). */
 int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count)
 {
     mysql_store *store = handle;
@@ -76,7 +76,8 @@ int jobq__mysql_read_activity(void *handle, jobq_activity_range *range)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, select_entries, range);
 }
 
-/* Deletes expired entries, and then the queue's oldest entries beyond range->weight. */
+/* Deletes a bounded number of entries older than range->from_ms, from any queue. If the range names
+ * a queue, also deletes that queue's oldest entries until about range->weight is left. */
 static int delete_entries(mysql_store *store, void *context)
 {
     enum { EXCESS_AT, EXCESS_LABEL };
@@ -107,6 +108,7 @@ int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, delete_entries, &copy);
 }
 
+/* Locks the queue's oldest entries, reads them into range->entries, and deletes those it read. */
 static int pop_entries(mysql_store *store, void *context)
 {
     jobq_activity_range *range = context;

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and changes a job's attachments. Attachments are named values that are stored with a job,
- * such as the results of its steps. A job can await one name, and writing that name ends the job's
- * delay.
+ * Reads and changes a job's attachments: named values that are stored with the job, such as a
+ * signal sent to it or the saved result of a step of its handler. A delayed job can await one name,
+ * and writing that name ends its delay.
  *
- * A call from a worker is fenced: it applies only while that worker has the job reserved. Common
- * calls take one statement (try_one_statement). The others lock the job's row, which orders them
- * with all other changes of the job, then write the values, update the job and read the result
+ * One call (jobq_attachments) can write values, set the awaited name, and read all values. Writing
+ * a NULL value deletes the name. A call that names a worker is "fenced": it applies only while that
+ * worker has the job reserved. A rejected call is not an error, and only sets params->result.
+ *
+ * Common calls take one statement (try_one_statement). The others lock the job's row, which orders
+ * them with all other changes of the job, then write the values, update the job and read the result
  * (use_separate_statements).
  */
 #include "driver/mysql/mysql.h"
@@ -15,12 +18,14 @@
 
 enum { MAX_WRITES_AT_ONCE = 4 };
 
+/* The job whose attachments are accessed. */
 typedef struct {
-    int64_t seq, state;
+    int64_t seq;   /* primary key */
+    int64_t state; /* SQL_STATE_*, or the key of the worker that has reserved the job */
     bool has_attachments;
-    jobq_slice awaited;
-    mysql_journal_job journal;
-} attached_job;
+    jobq_slice awaited;        /* NULL if the job awaits nothing */
+    mysql_journal_job journal; /* its queue, id and group, for reporting events (journal.c) */
+} job_row;
 
 static int check_sizes(const mysql_store *store, const jobq_attachments *params)
 {
@@ -35,9 +40,14 @@ static int check_sizes(const mysql_store *store, const jobq_attachments *params)
     return 0;
 }
 
+static bool is_fenced(const jobq_attachments *params)
+{
+    return params->worker.p != NULL;
+}
+
 static bool starts_wait(const jobq_attachments *params)
 {
-    return params->worker.p && params->awaited.p;
+    return is_fenced(params) && params->awaited.p;
 }
 
 static bool is_change(const jobq_attachments *params)
@@ -45,6 +55,8 @@ static bool is_change(const jobq_attachments *params)
     return params->write_count > 0 || starts_wait(params);
 }
 
+/* Whether the call suits SQL_ATTACHMENTS_WRITE_AT_ONCE, which sets a few values but can neither
+ * delete nor list any. */
 static bool can_write_at_once(const mysql_store *store, const jobq_attachments *params)
 {
     int64_t bytes = 0;
@@ -59,7 +71,8 @@ static bool can_write_at_once(const mysql_store *store, const jobq_attachments *
     return bytes <= jobq__mysql_max_statement_bytes(store);
 }
 
-/* Returns 1 if the statement did the whole call, 0 if nothing has changed, or an error. */
+/* For MariaDB: sends the whole transaction as one BEGIN ... END block. Returns 1 if the statement
+ * did the whole call, 0 if nothing has changed, or an error. */
 static int try_compound_write(mysql_store *store, jobq_attachments *params)
 {
     enum { ACCEPTED, NOW, AWAITED_VALUE };
@@ -84,7 +97,8 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
         names[i] = params->writes[i].key;
         values[i] = params->writes[i].value;
     }
-    store->in_transaction = store->in_doubt = true; /* assumed until the reply arrives */
+    /* Until the reply arrives, the block's transaction may be open or already committed. */
+    store->in_transaction = store->in_doubt = true;
     rc = jobq__mysql_first_result(store, &call, &row);
     if (rc <= 0 || !row->next(row))
         return jobq__mysql_handle_compound_error(store,
@@ -102,14 +116,15 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
     return accepted;
 }
 
-/* Returns 1 if one statement did the whole call, 0 if nothing has changed, or an error. */
+/* For MySQL: handles a worker that sets one value, with an INSERT that commits by itself. Returns 1
+ * if one statement did the whole call, 0 if nothing has changed, or an error. */
 static int try_single_write(mysql_store *store, jobq_attachments *params)
 {
     const bool sets_one_value = params->write_count == 1 && params->writes[0].value.p;
     const bool does_more = params->only_new || params->awaited.p || params->read;
     int rc;
 
-    if (!params->worker.p || !sets_one_value || does_more)
+    if (!is_fenced(params) || !sets_one_value || does_more)
         return 0;
     store->in_doubt = true;
     rc = jobq__mysql_run(store, SQL_ATTACHMENT_SET_FENCED,
@@ -119,23 +134,25 @@ static int try_single_write(mysql_store *store, jobq_attachments *params)
                               bytes_arg(params->queue), bytes_arg(params->writes[0].key),
                               bytes_arg(params->writes[0].value)));
     store->in_doubt = false;
-    params->now_ms = store->insert_id;
+    params->now_ms = store->insert_id; /* the query passes the time through LAST_INSERT_ID() */
     return rc < 0 ? rc : store->matched_rows > 0;
 }
 
-/* Locks the job, unless the call only reads and has no lease. The transaction is a short one,
- * because a locked job cannot be rescued from a frozen worker. Returns 1, 0 or an error. */
-static int select_job(mysql_store *store, const jobq_attachments *params, jobq__sql_rows **row_out)
+/* Selects the job's row. Returns 1, 0 if there is none, or an error. For a write or a fenced call,
+ * it starts a transaction and locks the row. That transaction has a short idle timeout, because the
+ * lock would keep other workers from taking over the job if this process froze. */
+static int select_and_lock_job(mysql_store *store, const jobq_attachments *params,
+                               jobq__sql_rows **row_out)
 {
     const mysql_arg *by_id = ARGS(bytes_arg(params->id), bytes_arg(params->queue));
     int rc;
 
-    if (!params->worker.p && !params->write_count)
+    if (!is_fenced(params) && !params->write_count)
         return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_GET, by_id, row_out);
     rc = jobq__mysql_begin_short(store);
     if (rc < 0)
         return rc;
-    if (!params->worker.p)
+    if (!is_fenced(params))
         return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_GET " FOR UPDATE", by_id, row_out);
     return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_LOCK_FENCED,
                                   ARGS(int_arg(jobq__sql_token_seq(params->token)),
@@ -145,17 +162,18 @@ static int select_job(mysql_store *store, const jobq_attachments *params, jobq__
                                   row_out);
 }
 
-/* Sets params->result if the call must not go on. */
-static int find_job(mysql_store *store, jobq_attachments *params, attached_job *job)
+/* Fills in `job`. Rejects the call in params->result if the worker has lost the job, the job does
+ * not exist, or a write finds it done. */
+static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
 {
     enum { SEQ, STATE, HAS_ATTACHMENTS, AWAITED, NOW, JOURNAL_COLUMNS };
     jobq__sql_rows *row = NULL;
-    int rc = select_job(store, params, &row);
+    int rc = select_and_lock_job(store, params, &row);
 
     if (rc < 0)
         return rc;
     if (rc == 0) {
-        params->result = params->worker.p ? JOBQ_ELEASE : JOBQ_ENOTFOUND;
+        params->result = is_fenced(params) ? JOBQ_ELEASE : JOBQ_ENOTFOUND;
         rc = jobq__mysql_select_ints(store, SQL_NOW, NULL, &params->now_ms, 1);
         return rc < 0 ? rc : 0;
     }
@@ -170,7 +188,8 @@ static int find_job(mysql_store *store, jobq_attachments *params, attached_job *
     return jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job->journal);
 }
 
-static int check_keys_are_new(mysql_store *store, jobq_attachments *params, const attached_job *job)
+/* Rejects the call in params->result if one of the names to write exists. */
+static int check_keys_are_new(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
     int rc = 0;
 
@@ -183,9 +202,10 @@ static int check_keys_are_new(mysql_store *store, jobq_attachments *params, cons
     return rc < 0 ? rc : 0;
 }
 
-/* Inserts the two rows that enclose a job's attachments (sql/schema.sql). An earlier job with the
- * same primary key has left rows behind if jobqueue_job was truncated. */
-static int add_boundaries(mysql_store *store, const attached_job *job)
+/* Inserts the two marker rows that enclose a job's attachments and keep InnoDB's gap locks away
+ * from other jobs. If they exist already, they were left by an earlier job with the same primary
+ * key before jobqueue_job was truncated, and all of that job's rows are deleted first. */
+static int add_boundaries(mysql_store *store, const job_row *job)
 {
     const mysql_arg *args =
         ARGS(int_arg(job->seq), bytes_arg(job->journal.queue), bytes_arg(job->journal.id));
@@ -198,7 +218,7 @@ static int add_boundaries(mysql_store *store, const attached_job *job)
     return rc ? rc : jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD, args);
 }
 
-static int write_values(mysql_store *store, const jobq_attachments *params, const attached_job *job)
+static int write_values(mysql_store *store, const jobq_attachments *params, const job_row *job)
 {
     enum { ROW_SIZE = 3 };
     mysql_arg *rows =
@@ -229,7 +249,7 @@ static bool writes_key(const jobq_attachments *params, jobq_slice key)
     return false;
 }
 
-static int read_awaited_value(mysql_store *store, jobq_attachments *params, const attached_job *job)
+static int read_awaited_value(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
     jobq__sql_rows *row;
     const int rc = jobq__mysql_select_row(
@@ -240,7 +260,7 @@ static int read_awaited_value(mysql_store *store, jobq_attachments *params, cons
     return row->copy(row, 0, params->out, &params->awaited_value) ? 0 : jobq__error_nomem();
 }
 
-static int end_delay(mysql_store *store, attached_job *job)
+static int end_delay(mysql_store *store, job_row *job)
 {
     if (job->state != SQL_STATE_DELAYED)
         return 0;
@@ -248,8 +268,9 @@ static int end_delay(mysql_store *store, attached_job *job)
     return jobq__mysql_run(store, SQL_JOBS_WAKE, ARGS(int_arg(job->seq)));
 }
 
-/* Brings the job's own row up to date after the writes. */
-static int update_job(mysql_store *store, jobq_attachments *params, attached_job *job)
+/* Updates has_attachments and `awaited` in the job's row, and wakes the job if its awaited name was
+ * written. If the call awaits a value that exists already, returns it in params->awaited_value. */
+static int update_job(mysql_store *store, jobq_attachments *params, job_row *job)
 {
     const bool has_attachments = job->has_attachments || params->write_count;
     const bool ends_wait = writes_key(params, job->awaited);
@@ -260,7 +281,7 @@ static int update_job(mysql_store *store, jobq_attachments *params, attached_job
     if (rc < 0)
         return rc;
     /* A worker's change replaces the job's wait. A value that exists already needs no wait. */
-    if (params->worker.p && is_change(params))
+    if (is_fenced(params) && is_change(params))
         awaited = params->awaited_value.p ? none : params->awaited;
     if (has_attachments != job->has_attachments || !jobq__slice_equal(awaited, job->awaited))
         rc = jobq__mysql_run(store, SQL_ATTACHED_JOB_UPDATE,
@@ -269,7 +290,7 @@ static int update_job(mysql_store *store, jobq_attachments *params, attached_job
     return rc == 0 && ends_wait ? end_delay(store, job) : rc;
 }
 
-/* Returns 1, 0 if the worker has lost the job, or an error. */
+/* Reads all values without a lock. Returns 1, 0 if the worker has lost the job, or an error. */
 static int try_fenced_read(mysql_store *store, jobq_attachments *params)
 {
     enum { NAME, VALUE, NOW };
@@ -291,7 +312,7 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *params)
 /* Returns 1 if one statement did the whole call, 0 if nothing has changed, or an error. */
 static int try_one_statement(mysql_store *store, jobq_attachments *params)
 {
-    if (params->worker.p && params->read && params->write_count == 0 && !params->awaited.p)
+    if (is_fenced(params) && params->read && params->write_count == 0 && !params->awaited.p)
         return try_fenced_read(store, params);
     return store->supports_compound ? try_compound_write(store, params)
                                     : try_single_write(store, params);
@@ -299,7 +320,7 @@ static int try_one_statement(mysql_store *store, jobq_attachments *params)
 
 static int use_separate_statements(mysql_store *store, jobq_attachments *params)
 {
-    attached_job job = {0};
+    job_row job = {0};
     jobq__sql_rows *rows;
     int rc = find_job(store, params, &job);
 

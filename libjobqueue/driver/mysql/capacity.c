@@ -19,8 +19,8 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
 
-/* After a push had to count the queue, the deltas are compacted if at least this many jobs still
- * fit. */
+/* A push that had to count the queue requests a compaction, so that the next pushes need not count.
+ * That is only worthwhile if at least this many jobs still fit. */
 enum { MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
@@ -38,8 +38,9 @@ static int compare_with_cached(const void *name, const void *cached)
     return jobq__slice_compare(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
 }
 
-/* Internal queues, which hold the jobs that run `failed` callbacks, are never limited. */
-bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue)
+/* Whether the queue has a capacity, according to the cache. Internal queues, which hold the jobs
+ * that run `failed` callbacks, never have one. */
+bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue)
 {
     const jobq__buf *cached = &store->capacity_cache.queues;
 
@@ -88,7 +89,7 @@ static int write_capacity(mysql_store *store, void *context)
     if (rc < 0)
         return rc;
     params->capacity = params->value;
-    store->capacity_cache.validated_us = 0;
+    store->capacity_cache.validated_us = 0; /* makes the next push validate the cache */
     return jobq__mysql_run(store, SQL_CAPACITY_SET,
                            ARGS(bytes_arg(params->queue), int_arg(params->value)));
 }
@@ -103,6 +104,8 @@ int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
 
 /* ---- remaining capacity ---------------------------------------------------------------------- */
 
+/* Sets quota->remaining to the number of jobs that still fit, or to INT64_MAX if there is no limit.
+ * It uses the lower bound if that is at least `needed`, and otherwise counts the queue. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota)
 {
     enum { CAPACITY, REMAINING, DELTA_COUNT };
@@ -134,6 +137,8 @@ int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota)
                            ARGS(bytes_arg(quota->queue), int_arg(quota->added)));
 }
 
+/* Does nothing if the capacity's row is locked, which means that another process is compacting or
+ * changing it. */
 static int compact_deltas(mysql_store *store, void *queue_name)
 {
     enum { DELTA_ID, QUEUE_SIZE };
@@ -160,6 +165,7 @@ static int compact_deltas(mysql_store *store, void *queue_name)
     return rc;
 }
 
+/* Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue)
 {
     jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, &queue);

@@ -2,10 +2,10 @@
  *
  * Moves waiting or dead jobs to another queue in one transaction (jobq_queue_change). It locks the
  * jobs, asks the server which of them can move, updates those one by one, and counts them against
- * the target's capacity.
+ * the target's capacity. Each job's result starts as JOBQ_ENOTFOUND, and becomes 0 if it is moved.
  *
- * Both queues' limits must learn of the move, so it is also reported in their journals of job
- * events (journal.c).
+ * The concurrency and rate limits of both queues must learn of the move, so it is also reported in
+ * the journal, the table of job events that they read (journal.c).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
@@ -15,16 +15,18 @@
 /* The columns of SQL_JOBS_TO_CHANGE_GET. */
 enum { INDEX, RESULT, SEQ, HAS_ATTACHMENTS, FENCE, JOURNAL_COLUMNS };
 
-/* Each job needs its own statement, which may fail because of its unique key. */
-static int change_job(mysql_store *store, const jobq_queue_change *change,
-                      const jobq__sql_rows *row, size_t i)
+/* Moves the job in `row`, which is change->ids[i], and sets its result. Each job needs its own
+ * UPDATE, which fails if the job's unique key is taken in the target. */
+static int move_job(mysql_store *store, const jobq_queue_change *change, const jobq__sql_rows *row,
+                    size_t i)
 {
     const mysql_arg seq = int_arg(row->integer(row, SEQ)), target = bytes_arg(change->target);
     const bool has_attachments = row->integer(row, HAS_ATTACHMENTS);
     mysql_journal_job job;
     int rc;
 
-    /* The fence counts deliveries. A job with steps that has run since it was read must stay. */
+    /* Attachments hold the progress that a job has saved, and the fence counts its deliveries. If
+     * such a job has run since the caller examined it, it stays and is reported as not found. */
     if (has_attachments && row->integer(row, FENCE) > change->fences[i])
         return 0;
     change->results[i] = (int)row->integer(row, RESULT);
@@ -43,14 +45,16 @@ static int change_job(mysql_store *store, const jobq_queue_change *change,
     if (rc < 0)
         return rc;
 
+    /* The job no longer counts against the source's limits. */
     jobq__mysql_journal_end_admission(store, &job);
     if (!has_attachments)
         return 0;
     return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, ARGS(seq, target));
 }
 
-/* Adds the changed jobs to the target's size estimate (capacity.c) and journal. */
-static int record_additions(mysql_store *store, const jobq_queue_change *change)
+/* Adds the moved jobs to the target's size estimate (capacity.c), and reports those that now wait
+ * for its limits in its journal. */
+static int report_to_target(mysql_store *store, const jobq_queue_change *change)
 {
     mysql_quota quota = {.queue = change->target};
     jobq_slice ids[MYSQL_MAX_BATCH];
@@ -69,15 +73,15 @@ static int record_additions(mysql_store *store, const jobq_queue_change *change)
     return rc < 0 ? rc : jobq__mysql_journal_if_blocked(store, ids, (size_t)quota.added);
 }
 
-static int change_jobs(mysql_store *store, void *context)
+static int move_jobs(mysql_store *store, void *context)
 {
     const jobq_queue_change *change = context;
     const mysql_arg ids = bytes_list_arg(change->ids, change->count);
-    int64_t found[MYSQL_MAX_BATCH];
+    int64_t found_seqs[MYSQL_MAX_BATCH]; /* primary keys */
     mysql_arg seqs;
     jobq__sql_rows *rows;
-    const int found_count =
-        jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids), found, change->count);
+    const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
+                                                    found_seqs, change->count);
     int rc;
 
     for (size_t i = 0; i < change->count; i++)
@@ -85,9 +89,9 @@ static int change_jobs(mysql_store *store, void *context)
     if (found_count <= 0)
         return found_count;
 
-    seqs = int_list_arg(found, (size_t)found_count);
-    /* Locking is a separate statement, so that the next one sees any job that began to wait for one
-     * of the unique keys while this one waited for a lock. */
+    seqs = int_list_arg(found_seqs, (size_t)found_count);
+    /* A job cannot move while another job waits for its unique key. Locking is a separate
+     * statement, so that the next query also sees waiters that were added during the lock wait. */
     rc = jobq__mysql_select(store, SQL_JOBS_TO_CHANGE_LOCK, ARGS(seqs), &rows);
     if (rc < 0)
         return rc;
@@ -100,14 +104,14 @@ static int change_jobs(mysql_store *store, void *context)
 
         if (i >= change->count)
             return jobq__mysql_missing_result_error();
-        rc = change_job(store, change, rows, i);
+        rc = move_job(store, change, rows, i);
     }
-    return rc < 0 ? rc : record_additions(store, change);
+    return rc < 0 ? rc : report_to_target(store, change);
 }
 
 int jobq__mysql_change_queue(void *handle, jobq_queue_change *change)
 {
     const int flags = change->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
-    return jobq__mysql_run_operation(handle, flags, change_jobs, change);
+    return jobq__mysql_run_operation(handle, flags, move_jobs, change);
 }

@@ -17,9 +17,10 @@ enum { RECENTLY_USED_US = 2000 };
  * gateway drops it. */
 enum { CLIENT_IDLE_S = 200 };
 
+/* Closes the connection, and forgets what was cached about it and its server. */
 void jobq__mysql_disconnect(mysql_store *store)
 {
-    jobq__mysql_abandon_session(store);
+    jobq__mysql_remember_broken_session(store);
     if (store->db && store->broken) /* do not send COM_QUIT in the middle of another command */
         shutdown(mysql_get_socket(store->db), SHUT_RDWR);
     if (store->db)
@@ -27,13 +28,14 @@ void jobq__mysql_disconnect(mysql_store *store)
     jobq__mysql_free_statements(store); /* after mysql_close(), so that nothing is sent */
     jobq__mysql_clear_capacities(store);
     store->db = NULL;
-    store->broken = store->in_transaction = store->is_short = store->has_routines = false;
+    store->broken = store->in_transaction = store->has_short_timeout = store->has_routines = false;
     store->reserved_count = 0;
-    store->has_read_schema = false;
+    store->schema_is_cached = false;
     store->server_start_ms = 0;
 }
 
-/* A third of read_timeout, so that there is time to retry after a lock wait has timed out. */
+/* Returns how long a statement may wait for a row lock. It is a third of read_timeout, so that
+ * there is time to retry after a lock wait has timed out. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store)
 {
     enum { MIN_SECONDS = 1, MAX_SECONDS = 3600 };
@@ -48,14 +50,16 @@ static int configure_session(mysql_store *store)
     char sql[sizeof(SQL_SESSION_CONFIGURE) + 64];
     int rc;
 
-    store->supports_compound = is_mariadb;
+    store->supports_compound = is_mariadb; /* BEGIN ... END outside stored routines */
     store->supports_bulk = jobq__mysql_supports_bulk(store->db);
     snprintf(sql, sizeof(sql), SQL_SESSION_CONFIGURE,
              is_mariadb ? "tx_isolation" : "transaction_isolation",
              jobq__mysql_lock_timeout_s(store), MYSQL_SERVER_IDLE_S);
     rc = jobq__mysql_query(store, sql);
-    if (rc == 0 && store->has_snapshot_isolation) {
-        store->has_snapshot_isolation = false; /* a later server may lack the setting */
+    /* Not every server has innodb_snapshot_isolation, so it is turned off only if it made the
+     * previous connection fail. The flag is reset because a later server may lack the setting. */
+    if (rc == 0 && store->hit_snapshot_conflict) {
+        store->hit_snapshot_conflict = false;
         rc = jobq__mysql_query(store, SQL_SNAPSHOT_ISOLATION_DISABLE);
     }
     return rc;
@@ -83,6 +87,7 @@ static int open_connection(mysql_store *store)
     store->db = db;
     rc = configure_session(store);
     rc = rc ? rc : jobq__mysql_read_server_info(store);
+    /* If the previous connection broke during a statement, that must not take effect later. */
     return rc ? rc : jobq__mysql_kill_abandoned_session(store);
 }
 

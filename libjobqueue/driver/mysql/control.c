@@ -3,6 +3,11 @@
  * Pausing queues, restarting workers, cancelling jobs and clearing queues. Changes that concern
  * workers increment a counter, the control version, which each worker compares with the last one it
  * saw. To avoid deadlocks, a transaction always locks the counter's row last.
+ *
+ * A waiting job is any unfinished job that no worker has reserved, and `seq` is a job's primary
+ * key. Removing a waiting job has two side effects. It is reported in the journal, the table of job
+ * events that limits, batches and chains read (journal.c). And if another job (its successor) waits
+ * for its unique key, the key is passed on.
  */
 #include <jobqueue/sys/array.h>
 
@@ -10,6 +15,7 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
+/* Applies a pause, resume or restart, if one is requested, and reads the resulting state. */
 static int apply_control(mysql_store *store, void *context)
 {
     jobq_control *control = context;
@@ -53,7 +59,8 @@ enum {
     JOB_HAS_ATTACHMENTS,
     JOB_JOURNAL_COLUMNS
 };
-/* The bounds of one statement. For each job, the server searches its list of histories. */
+/* Cancelling appends to each job's history of attempts. One UPDATE carries a bounded number of
+ * histories, because the server searches that list once for each job. */
 enum { MAX_HISTORIES = 64, MAX_HISTORY_BYTES = 256 << 10 };
 
 typedef struct {
@@ -61,10 +68,12 @@ typedef struct {
     size_t count;
 } cancel_call;
 
+/* The jobs of one cancel call. Waiting jobs are cancelled here. Reserved jobs only get a cancel
+ * request, on which their worker acts. */
 typedef struct {
     jobq_slice ids[MYSQL_MAX_BATCH];
-    /* Of the waiting jobs: */
-    int64_t seqs[MYSQL_MAX_BATCH], keeps_ms[MYSQL_MAX_BATCH];
+    /* Parallel arrays for the waiting jobs. keys[i] is the unique key to pass on, or NULL. */
+    int64_t seqs[MYSQL_MAX_BATCH], retentions_ms[MYSQL_MAX_BATCH];
     jobq_slice histories[MYSQL_MAX_BATCH], queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
     jobq_push *hooks; /* the jobs that run the application's `failed` callbacks */
     int64_t reserved_seqs[MYSQL_MAX_BATCH];
@@ -88,16 +97,19 @@ static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
         return jobq__error_nomem();
     jobq__mysql_journal_change(store, &job, params->deletes ? cleared : dead);
     locked->seqs[i] = row->integer(row, JOB_SEQ);
-    locked->keeps_ms[i] = params->keep_ms;
+    locked->retentions_ms[i] = params->keep_ms;
     locked->queues[i] = job.queue;
     if (params->failure_hook && !params->deletes)
         locked->hooks[locked->hook_count++] = *params->failure_hook;
     return 0;
 }
 
-/* Locks the jobs, sorts them into waiting and reserved ones, and sets the result of each. */
+/* Locks the jobs and sorts them into waiting and reserved ones. Sets each job's result to 0 if it
+ * is waiting, JOBQ_EEXISTS if it is reserved, and JOBQ_ENOTFOUND if it is neither or if the options
+ * exclude it. */
 static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, locked_jobs *locked)
 {
+    const jobq_cancel_params *options = &call->jobs[0]; /* the same for all jobs */
     jobq__sql_rows *rows;
     int rc;
 
@@ -106,17 +118,18 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
         call->jobs[i].result = JOBQ_ENOTFOUND;
     }
     rc = jobq__mysql_select(store,
-                            call->jobs->skip_locked ? SQL_UNFINISHED_JOBS_LOCK " SKIP LOCKED"
-                                                    : SQL_UNFINISHED_JOBS_LOCK,
+                            options->skip_locked ? SQL_UNFINISHED_JOBS_LOCK " SKIP LOCKED"
+                                                 : SQL_UNFINISHED_JOBS_LOCK,
                             ARGS(bytes_list_arg(locked->ids, call->count)), &rows);
     while (rc == 0 && rows->next(rows)) {
         const size_t i = (size_t)rows->integer(rows, JOB_INDEX);
+        /* In place of a state, a reserved job has the key of its worker. */
         const bool is_reserved = rows->integer(rows, JOB_STATE) >= SQL_FIRST_WORKER;
 
         if (i >= call->count || call->jobs[i].result != JOBQ_ENOTFOUND)
             return jobq__mysql_missing_result_error();
-        if ((!is_reserved && call->jobs->only_reserved) ||
-            (call->jobs->skip_with_attachments && rows->integer(rows, JOB_HAS_ATTACHMENTS)))
+        if ((!is_reserved && options->only_reserved) ||
+            (options->skip_with_attachments && rows->integer(rows, JOB_HAS_ATTACHMENTS)))
             continue;
         call->jobs[i].result = is_reserved ? JOBQ_EEXISTS : 0;
         if (is_reserved)
@@ -127,17 +140,19 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
     return rc;
 }
 
-/* Returns how many waiting jobs from `first` on can share a statement. */
+/* Returns how many waiting jobs from `first` on can share an UPDATE, which has a single
+ * retention. */
 static size_t count_similar_jobs(const locked_jobs *locked, size_t first)
 {
     size_t end = first, bytes = 0;
 
     while (end < locked->waiting_count && end - first < MAX_HISTORIES &&
-           bytes < MAX_HISTORY_BYTES && locked->keeps_ms[end] == locked->keeps_ms[first])
+           bytes < MAX_HISTORY_BYTES && locked->retentions_ms[end] == locked->retentions_ms[first])
         bytes += locked->histories[end++].n;
     return end - first;
 }
 
+/* Makes the waiting jobs dead, and schedules the deletion of those that have a retention period. */
 static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reason)
 {
     int rc = 0;
@@ -145,13 +160,14 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
     for (size_t first = 0; first < locked->waiting_count && rc == 0;) {
         const size_t count = count_similar_jobs(locked, first);
         const mysql_call call = {.sql = SQL_WAITING_JOBS_CANCEL,
-                                 .args = ARGS(int_list_arg(locked->seqs + first, count),
-                                              int_arg(reason), int_arg(locked->keeps_ms[first]),
-                                              bytes_list_arg(locked->histories + first, count)),
+                                 .args =
+                                     ARGS(int_list_arg(locked->seqs + first, count),
+                                          int_arg(reason), int_arg(locked->retentions_ms[first]),
+                                          bytes_list_arg(locked->histories + first, count)),
                                  .repeat = jobq__mysql_padded_length(count)};
 
         rc = jobq__mysql_run_call(store, &call);
-        if (rc == 0 && locked->keeps_ms[first] > 0)
+        if (rc == 0 && locked->retentions_ms[first] > 0)
             rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
         first += count;
     }
@@ -192,10 +208,11 @@ static int cancel(mysql_store *store, void *context)
     if (rc < 0 || locked->reserved_count == 0 || params->only_waiting)
         return rc;
 
-    if (params->withdraws)
+    if (params->withdraws) /* the call takes back an earlier cancel request */
         return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,
                                ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count)));
-    /* Only its worker can stop a reserved job. */
+    /* Only its worker can stop a reserved job. A soft request asks the handler to stop, and a hard
+     * one stops it by force. */
     rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
                          ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),
                               int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
@@ -215,13 +232,15 @@ int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
 typedef struct {
     jobq_slice queue;
-    bool keeps_attached; /* skip the jobs that have stored steps or signals */
+    bool keeps_attached; /* skip the jobs that have saved progress or received signals */
     size_t limit, count, key_count;
     int64_t seqs[MYSQL_MAX_BATCH];
     jobq_slice keys[MYSQL_MAX_BATCH]; /* the unique keys that have a successor */
 } clear_call;
 
-static int lock_waiting_jobs(mysql_store *store, clear_call *call, int state)
+/* Locks the queue's jobs in one state and adds them to `call`, up to its limit. Reports their
+ * coming deletion in the journal. */
+static int collect_jobs_to_clear(mysql_store *store, clear_call *call, int state)
 {
     enum { SEQ, KEY, JOURNAL_COLUMNS };
     const mysql_arg limit = int_arg((int64_t)(call->limit - call->count));
@@ -254,7 +273,7 @@ static int clear(mysql_store *store, void *context)
 
     call->count = call->key_count = 0;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && call->count < call->limit && rc == 0; i++)
-        rc = lock_waiting_jobs(store, call, states[i]);
+        rc = collect_jobs_to_clear(store, call, states[i]);
     if (rc == 0 && call->count)
         rc = jobq__mysql_run(store, SQL_JOBS_DELETE, ARGS(int_list_arg(call->seqs, call->count)));
     for (size_t i = 0; i < call->key_count && rc == 0; i++)

@@ -9,7 +9,7 @@
 #include "driver/mysql/sql/queries/schema.sql.inc"
 
 enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
-enum { DEFAULT_MAX_PAYLOAD = 1 << 20, MIN_LOCK_WAIT_S = 5 };
+enum { DEFAULT_MAX_PAYLOAD = 1 << 20, JOB_METADATA_BYTES = 1024, MIN_LOCK_WAIT_S = 5 };
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
@@ -55,6 +55,7 @@ static bool is_on(const char *value)
     return strcmp(value, "ON") == 0 || strcmp(value, "1") == 0;
 }
 
+/* innodb_flush_log_at_trx_commit syncs every commit to disk if it is 1, or on MariaDB also 3. */
 static int check_durability(const server_settings *settings, jobq_diagnose_params *report)
 {
     const bool survives_crash = strcmp(settings->flush_log, "2") == 0; /* written, but not synced */
@@ -80,7 +81,7 @@ static int check_packet_size(const server_settings *settings, jobq_diagnose_para
 {
     const long long bytes = strtoll(settings->max_packet, NULL, 10);
 
-    if (jobq__mysql_max_job_bytes(bytes) < DEFAULT_MAX_PAYLOAD + 1024)
+    if (jobq__mysql_max_job_bytes(bytes) < DEFAULT_MAX_PAYLOAD + JOB_METADATA_BYTES)
         return jobq__add_finding(report, PROBLEM, "max_allowed_packet",
                                  "set max_allowed_packet=16M or more, or lower max_payload",
                                  "max_allowed_packet is %lld: the server rejects some payloads "
@@ -123,13 +124,15 @@ static int check_settings(mysql_store *store, jobq_diagnose_params *report)
 
 /* ---- running the checks ---------------------------------------------------------------------- */
 
+/* Reports a schema of another version, or else missing stored procedures. The two checks return 1
+ * if all is well, 0 if not, or an error. */
 static int check_schema(mysql_store *store, jobq_diagnose_params *report)
 {
     int rc = jobq__mysql_read_server_info(store);
 
     rc = rc ? rc : jobq__schema_diagnose(store->schema, "mysql", report);
     if (rc <= 0) {
-        store->has_read_schema = false; /* reread by the next operation */
+        store->schema_is_cached = false; /* reread by the next operation */
         return rc;
     }
     jobq__mysql_restart_deadline(store);

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
- * reserves its next jobs. The fast path uses one compound statement (fast_path.c), and the slow
- * path uses separate statements (settle.c, reserve.c).
+ * A worker's main store call, the exchange. One transaction settles the worker's finished jobs
+ * (stores their outcomes) and reserves its next jobs.
  *
- * With skip_locked, MariaDB runs the statements that settle jobs with a lock timeout of 0. MySQL's
- * minimum is a second, so there they use NOWAIT (settle.c). Reserving must keep its timeout: with
- * 0, MariaDB fails the commit of a transaction in which SKIP LOCKED has skipped a row.
+ * The fast path does this with one compound statement (fast_path.c). If that cannot handle the
+ * case, the slow path uses separate statements (settle.c, reserve.c). Both first try to settle many
+ * jobs at once. If that matches too few rows (a mismatch), for example because a lease was lost,
+ * the transaction is rolled back and the jobs are settled one by one.
+ *
+ * Both paths also read a mysql_status: the server's time, the worker's record, and whether jobs are
+ * ready or due. exchange->status is a separate output for each queue, which says when its limits,
+ * schedules and workflows next need processing.
  */
 #include "driver/mysql/exchange.h"
 
@@ -21,7 +25,10 @@ static bool wants_jobs(const jobq_exchange *exchange)
     return exchange->want > 0 && exchange->queue_count > 0;
 }
 
-static bool must_not_wait(const jobq_exchange *exchange)
+/* Whether settling must fail at once on a locked row. For that, store->no_wait selects a lock
+ * timeout of 0 on MariaDB, and NOWAIT on MySQL. Reserving must keep its timeout: with 0, MariaDB
+ * fails the commit of a transaction in which SKIP LOCKED has skipped a row. */
+static bool settles_without_lock_wait(const jobq_exchange *exchange)
 {
     return exchange->skip_locked && exchange->settle_count > 0;
 }
@@ -31,14 +38,18 @@ static bool has_reserved_jobs(const exchange_call *call)
     return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
 }
 
+/* Starts the slow path's transaction and leaves it open. Returns 0, SETTLE_MISMATCH or an error. */
 static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
     jobq_exchange *exchange = call->exchange;
     int rc = jobq__mysql_begin(store);
 
+    /* Jobs that were rescued from a dead worker wait in a state of their own, which is scanned only
+     * if any_rescued is set. Requeuing may put a job back into that state. */
     for (size_t i = 0; i < exchange->settle_count; i++)
         if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
-            status->any_rescued = true; /* the requeued job may be a rescued one */
+            status->any_rescued = true;
+
     /* Stores the list of jobs that the worker has started. This comes first so that the worker's
      * row is locked before its jobs, in the same order as maintenance locks them. */
     if (rc == 0 && exchange->running_count)
@@ -47,7 +58,7 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
             ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(exchange))));
     exchange->running_stored = rc == 0 && exchange->running_count && store->matched_rows > 0;
 
-    store->no_wait = must_not_wait(exchange);
+    store->no_wait = settles_without_lock_wait(exchange);
     rc = rc ? rc : jobq__mysql_settle(store, exchange, status, call->one_by_one);
     store->no_wait = false;
 
@@ -80,8 +91,8 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
     return rc;
 }
 
-/* Reserves the jobs beyond the fast path's limit. Errors are ignored, because the fast path has
- * already committed. */
+/* Reserves the jobs beyond the fast path's limit, in a second transaction. Errors are ignored,
+ * because the fast path has already committed. */
 static void reserve_more(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
     jobq_exchange more = *call->exchange;
@@ -90,7 +101,8 @@ static void reserve_more(mysql_store *store, const exchange_call *call, mysql_st
     struct jobq_error saved;
     int rc;
 
-    /* Subtract what the fast path has reserved from the limits. */
+    /* Subtract what the fast path has reserved from the limits. A want_bytes of 0 means no
+     * limit. */
     for (; job; job = job->next)
         more.want_bytes -= more.want_bytes > job->body.n ? job->body.n : more.want_bytes;
     if (call->exchange->want_bytes && !more.want_bytes)
@@ -112,11 +124,11 @@ static void reserve_more(mysql_store *store, const exchange_call *call, mysql_st
     jobq__error_restore(&saved);
 }
 
-static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *status)
+static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, mysql_status *status)
 {
     int rc;
 
-    store->no_wait = must_not_wait(call->exchange);
+    store->no_wait = settles_without_lock_wait(call->exchange);
     rc = jobq__mysql_fast_exchange(store, call->exchange, status);
     store->no_wait = false;
     if (rc == SQL_FAST_PATH_MISMATCH || rc == SQL_FAST_PATH_DECLINED) {
@@ -131,28 +143,29 @@ static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *
 }
 
 /* Sets exchange->skipped_locked if jobs are ready, but none was reserved because other transactions
- * had locked them. */
-static int check_skipped_locked(mysql_store *store, const exchange_call *call,
-                                const mysql_status *status)
+ * had locked them. Also sets store->contended, which keeps the next wait from spinning on them. */
+static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
+                              const mysql_status *status)
 {
     jobq_exchange *exchange = call->exchange;
-    const bool is_empty = !has_reserved_jobs(call);
+    const bool reserved_nothing = !has_reserved_jobs(call);
     const bool any_due = status->next_due && status->next_due <= status->now_ms;
     mysql_poll found = {.any_ready = status->any_ready};
     int rc = 0;
 
-    if (is_empty && exchange->want_skipped_locked && !status->ready_checked)
+    if (reserved_nothing && exchange->want_skipped_locked && !status->ready_checked)
         rc = jobq__mysql_poll_queues(store, exchange->queues, exchange->queue_count, &found);
     if (rc < 0)
         return rc;
-    exchange->skipped_locked = is_empty && found.any_ready;
+    exchange->skipped_locked = reserved_nothing && found.any_ready;
     if (exchange->skipped_locked)
         exchange->exhausted = false;
-    store->contended = exchange->skipped_locked || (is_empty && any_due);
+    store->contended = exchange->skipped_locked || (reserved_nothing && any_due);
     return 0;
 }
 
-/* The next due time includes the delays and retentions that this exchange has just stored. */
+/* Returns the time and the next due time of maintenance to the caller. The status was read before
+ * the jobs were settled, so their new delays and retentions are added here. */
 static void report_status(jobq_exchange *exchange, const mysql_status *status)
 {
     exchange->now_ms = status->now_ms;
@@ -180,17 +193,19 @@ static int run_exchange(mysql_store *store, void *context)
 
     jobq__sql_truncate_batch(exchange->out, call->start);
     if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, exchange))
-        rc = run_fast_path(store, call, &status);
+        rc = run_fast_path_or_fall_back(store, call, &status);
     else
         rc = run_slow_path(store, call, &status);
-    exchange->found_lock = rc == JOBQ_EBUSY && must_not_wait(exchange) &&
+    exchange->found_lock = rc == JOBQ_EBUSY && settles_without_lock_wait(exchange) &&
                            (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
                             jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
     if (rc == 0 && wants_jobs(exchange))
-        rc = check_skipped_locked(store, call, &status);
+        rc = detect_locked_jobs(store, call, &status);
     if (rc == 0)
         report_status(exchange, &status);
-    if (exchange->settled || exchange->found_lock) /* never store the outcomes twice */
+    /* A retry must not store committed outcomes again, and a locked row is the caller's to
+     * handle. */
+    if (exchange->settled || exchange->found_lock)
         store->should_retry = false;
     return rc;
 }
@@ -211,6 +226,6 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
     /* After any activity or error, the next wait starts with the shortest polling interval. */
     if (rc < 0 || exchange->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
-    jobq__mysql_record_exchange(store, exchange, rc, /* active */ store->poll_interval_ms == 0);
+    jobq__mysql_prepare_next_wait(store, exchange, rc, /* active */ store->poll_interval_ms == 0);
     return rc;
 }

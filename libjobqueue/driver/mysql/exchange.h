@@ -10,7 +10,8 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
-/* The columns of a reserved job. The body is NULL if it has to be fetched separately. */
+/* The columns of a reserved job, which sql/schema.sql describes. The body is NULL if it has to be
+ * fetched separately. */
 enum {
     JOB_SEQ,
     JOB_RANK,
@@ -34,7 +35,7 @@ enum {
 };
 
 /* The jobs that one exchange has reserved so far. A nonce is a random number that identifies one
- * reservation of a job. Rescued jobs are those recovered from a worker whose lease expired. */
+ * delivery of a job. Rescued jobs are those recovered from a worker whose lease expired. */
 typedef struct {
     jobq_exchange *exchange;
     mysql_status *status;
@@ -44,14 +45,16 @@ typedef struct {
 } reservation;
 
 reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status);
-/* Appends the job in the current row to exchange->out. `queue` must already be in that batch. */
+/* Appends the job in the current row to exchange->out. `queue` is not copied, so its memory must
+ * belong to exchange->out already. */
 int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued);
-/* Must be called in a transaction. */
+/* Reserves up to exchange->want jobs into exchange->out. Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status);
 
-/* Must be called in a transaction. SETTLE_MISMATCH means that a multi-row statement matched fewer
- * jobs than expected. The caller must then roll back and retry with `one_by_one` set. */
+/* Stores the outcomes in exchange->settle, in the caller's transaction. Returns 0, an error, or
+ * SETTLE_MISMATCH if a multi-row statement matched fewer jobs than expected. The caller must then
+ * roll back and retry with `one_by_one` set. */
 enum { SETTLE_MISMATCH = 1 };
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
                        bool one_by_one);

@@ -11,9 +11,9 @@
 #include "driver/mysql/exchange.h"
 
 enum { MAX_QUEUES = 8, MAX_RESULT_BYTES = 1024 };
-/* Settlements that use the journal take three statements each. For more of them, the slow path's
- * round trips cost less. */
-enum { MAX_JOURNAL_SETTLEMENTS = 16 };
+/* Unless one DELETE settles all jobs, the server runs three statements for each. Beyond this many
+ * jobs, the slow path's round trips cost less. */
+enum { MAX_SEPARATE_SETTLEMENTS = 16 };
 
 /* The statement can record a start and delete a completed job. It cannot retain the job (keep_ms)
  * or push the job for a `failed` callback (failure_hook). */
@@ -27,8 +27,8 @@ static bool is_supported(const jobq_settlement *settlement)
            !has_large_result;
 }
 
-/* Whether one DELETE can apply all settlements. */
-static bool are_all_plain(const jobq_exchange *exchange)
+/* True if all jobs have completed and none uses the journal. */
+static bool can_settle_with_one_delete(const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count; i++)
         if (exchange->settle[i].op != JOBQ_OP_DONE ||
@@ -37,8 +37,9 @@ static bool are_all_plain(const jobq_exchange *exchange)
     return true;
 }
 
-/* The statement reserves at most FAST_PATH_MAX_JOBS, so it is not used to reserve again if the
- * previous exchange reserved that many or more (reserved_count). */
+/* Whether the exchange is small and simple enough. If the previous one reserved FAST_PATH_MAX_JOBS
+ * or more (store->reserved_count), the queue probably has a backlog, and a worker that wants more
+ * than that is better served by the slow path. */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *exchange)
 {
     const bool expects_large_batch =
@@ -46,8 +47,8 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
 
     if (!store->supports_compound || exchange->queue_count > MAX_QUEUES || expects_large_batch)
         return false;
-    if (exchange->settle_count >
-        (are_all_plain(exchange) ? (size_t)FAST_PATH_MAX_JOBS : MAX_JOURNAL_SETTLEMENTS))
+    if (exchange->settle_count > (can_settle_with_one_delete(exchange) ? (size_t)FAST_PATH_MAX_JOBS
+                                                                       : MAX_SEPARATE_SETTLEMENTS))
         return false;
     for (size_t i = 0; i < exchange->settle_count; i++)
         if (!is_supported(&exchange->settle[i]))
@@ -55,6 +56,8 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
     return true;
 }
 
+/* Executes the statement. Returns 1 with its first result set, 0 if there is none, or an error.
+ * `queue_list` names the queues whose status the caller wants, as JSON. */
 static int send_statement(mysql_store *store, const reservation *reserved, size_t max_jobs,
                           jobq_slice queue_list, jobq__sql_rows **rows_out)
 {
@@ -74,7 +77,7 @@ static int send_statement(mysql_store *store, const reservation *reserved, size_
                      bytes_arg(queue_list), int_list_arg(seqs, exchange->settle_count),
                      int_list_arg(nonces, exchange->settle_count),
                      int_arg((int64_t)exchange->settle_count),
-                     int_arg(exchange->settle_count > 0 && are_all_plain(exchange)),
+                     int_arg(exchange->settle_count > 0 && can_settle_with_one_delete(exchange)),
                      int_list_arg(ops, exchange->settle_count),
                      bytes_list_arg(results, exchange->settle_count)),
         .repeat = queue_count};
@@ -87,11 +90,12 @@ static int send_statement(mysql_store *store, const reservation *reserved, size_
         if (jobq__sql_token_uses_journal(exchange->settle[i].token))
             results[i] = exchange->settle[i].stored_result;
     }
-    store->in_transaction = true; /* assumed until the reply arrives */
-    store->in_doubt = exchange->settle_count > 0;
+    store->in_transaction = true;                 /* assumed until the reply arrives */
+    store->in_doubt = exchange->settle_count > 0; /* a lost reply may hide a commit */
     return jobq__mysql_first_result(store, &call, rows_out);
 }
 
+/* Adds the jobs of one result set, which all belong to one queue, to the exchange's output. */
 static int read_jobs(jobq__sql_rows *rows, reservation *reserved)
 {
     /* Two extra columns: whether the job fits within exchange->want_bytes, and the index of its
@@ -116,7 +120,7 @@ static int read_jobs(jobq__sql_rows *rows, reservation *reserved)
     return rc;
 }
 
-/* Returns SQL_FAST_PATH_* or an error. */
+/* Sends the statement and reads all its results. Returns SQL_FAST_PATH_* or an error. */
 static int run_statement(mysql_store *store, reservation *reserved, size_t max_jobs)
 {
     enum { RESULT, STATUS };
@@ -144,6 +148,8 @@ static int run_statement(mysql_store *store, reservation *reserved, size_t max_j
     return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
 }
 
+/* Returns SQL_FAST_PATH_OK after a commit, another SQL_FAST_PATH_* value if nothing has changed, or
+ * an error. A server that turns out not to support compound statements counts as declining. */
 int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status)
 {
     const size_t wanted = exchange->queue_count > 0 ? exchange->want : 0;
@@ -161,6 +167,7 @@ int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *exchange, mysql
     store->reserved_count = reserved.count;
     exchange->settled = true;
     exchange->running_stored = exchange->running_count > 0;
+    /* The queues are known to be empty if neither the count nor the size limit was reached. */
     exchange->exhausted = reserved.count < max_jobs && !reserved.more_ready &&
                           (exchange->want_bytes == 0 || reserved.bytes < exchange->want_bytes);
     return SQL_FAST_PATH_OK;

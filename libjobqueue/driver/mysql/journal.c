@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the journal, the table of job events for the coordinator, which applies limits
- * and advances flows (doc/internals/coordination.md). The main kinds of entry are:
- * - an arrival: some jobs of a group have become blocked, that is, they wait for a limit;
- * - a change: a job's admission flags, which say how it counts against the limits, have changed, or
- *   something has happened to a journaled job, such as a member of a flow.
+ * Writes and reads the journal, the table of job events. Its reader is the coordinator: the code
+ * that workers take turns to run in order to apply limits and to advance batches and chains
+ * (doc/internals/coordination.md).
  *
- * A transaction collects its entries in memory and inserts them just before it commits. That takes
- * one statement for any number of jobs. It also numbers the entries while the jobs are locked, so
- * the entries of one job are always in order.
+ * A job that has a group, such as a tenant, is "blocked" until the coordinator admits it, that is,
+ * lets it run. Its admission flags then say how it counts against the limits. A "journaled" job,
+ * such as a member of a batch, is one whose end must be reported. The main kinds of entry are:
+ * - an arrival: some jobs of a group have become blocked;
+ * - a change: a job's admission flags have changed, or a journaled job had an event such as its
+ *   end.
+ *
+ * A transaction collects its entries in store->journal and inserts them just before it commits.
+ * That takes one statement for any number of jobs. The entries get their primary key (seq) while
+ * the jobs are still locked, so the entries of one job are always in order.
  */
 #include <stdlib.h>
 
@@ -48,7 +53,7 @@ static void add_pending(mysql_store *store, pending_entry pending)
 {
     pending.number = count_pending(store);
     jobq__buf_add(&store->journal, &pending, sizeof(pending));
-    store->found_empty.at_us = 0; /* the next wait must poll, because a round is due */
+    store->found_empty.at_us = 0; /* the next wait must poll, because the coordinator has work */
 }
 
 void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry)
@@ -56,6 +61,8 @@ void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_
     add_pending(store, (pending_entry){.queue = queue, .entry = entry});
 }
 
+/* Reports the event of a journaled job, or new admission flags, and updates job->admission. If
+ * there is neither, the coordinator has nothing to learn and no entry is added. */
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change)
 {
@@ -74,6 +81,7 @@ void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
     jobq__mysql_journal_add(store, job->queue, change);
 }
 
+/* Reports that the job no longer counts against the limits. */
 void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *job)
 {
     jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
@@ -90,6 +98,7 @@ void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slic
     add_pending(store, pending);
 }
 
+/* Reports that a job has become due. With a group, it is then blocked until it is admitted anew. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
 {
     if (!job->group.p)
@@ -121,18 +130,22 @@ static int journal_selected(mysql_store *store, const char *sql, mysql_arg list,
     return rc;
 }
 
+/* Reports an arrival for each of the jobs that is blocked now. */
 int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, size_t count)
 {
     return journal_selected(store, SQL_BLOCKED_JOBS_GET, bytes_list_arg(ids, count),
                             jobq__mysql_journal_available);
 }
 
+/* Locks and reports delayed jobs whose delay the caller is about to end. */
 int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count)
 {
     return journal_selected(store, SQL_JOURNAL_JOBS_LOCK, int_list_arg(seqs, count),
                             jobq__mysql_journal_available);
 }
 
+/* Locks and reports dead jobs that the caller is about to delete because their retention has
+ * ended. */
 int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count)
 {
     return journal_selected(store, SQL_EXPIRED_DEAD_LOCK, int_list_arg(seqs, count),
@@ -175,8 +188,8 @@ static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t 
     return rc;
 }
 
-/* If the clock has stepped back, raises available_at of the jobs that this transaction has blocked,
- * so that they do not overtake the earlier jobs of their groups. */
+/* Keeps the jobs that this transaction has blocked behind the earlier jobs of their groups. Blocked
+ * jobs are sorted by available_at, so they could overtake if the server's clock was set back. */
 static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
 {
     jobq_slice ids[MYSQL_MAX_BATCH];
@@ -203,7 +216,8 @@ static bool is_arrival(const jobq_journal_entry *entry)
     return entry->kind == JOBQ_JOURNAL_ARRIVAL;
 }
 
-/* Only arrivals of the same group compare as equal. Other entries keep their order. */
+/* Sorts arrivals last, by queue and group. Only arrivals of the same group compare as equal. Other
+ * entries keep their order. */
 static int compare_pending(const void *a, const void *b)
 {
     const pending_entry *left = a, *right = b;
@@ -232,6 +246,8 @@ static size_t merge_arrivals(pending_entry *pending, size_t count)
     return last + 1;
 }
 
+/* Fills in one row of SQL_JOURNAL_ADD. An arrival stores its group in a separate, indexed column,
+ * which is empty for all other entries. */
 static void set_entry_args(const pending_entry *pending, mysql_arg *args)
 {
     const jobq_journal_entry *entry = &pending->entry;
@@ -270,6 +286,7 @@ int jobq__mysql_flush_journal(mysql_store *store)
     return jobq__mysql_insert_rows(store, SQL_JOURNAL_ADD, args, ENTRY_ARG_COUNT, count);
 }
 
+/* Deletes the entries that the coordinator has processed. position[0] is an entry's primary key. */
 int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit)
 {
     const size_t total = commit->entry_count + commit->arrival_count;
@@ -294,7 +311,7 @@ int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit)
 /* SQL_JOURNAL_GET has the columns of jobq__sql_read_entry, and then the size of the data. */
 enum { ENTRY_KIND = 1, ENTRY_DATA_SIZE = 12 };
 
-int jobq__mysql_repeat_read(mysql_store *store)
+int jobq__mysql_fail_and_retry_read(mysql_store *store)
 {
     store->should_retry = true;
     return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
@@ -318,13 +335,15 @@ static int read_large_data(mysql_store *store, jobq_kv_read *request, const int6
                 !rows->copy(rows, DATA, request->out, &request->entries[i].data))
                 return jobq__error_nomem();
     /* A missing row means that another process has deleted the entry since the first query. */
-    return count > 0 ? jobq__mysql_repeat_read(store) : 0;
+    return count > 0 ? jobq__mysql_fail_and_retry_read(store) : 0;
 }
 
+/* Sorts the rows into request->arrivals and request->entries, up to the request's limits. The query
+ * omits large data, which is fetched afterwards for the accepted entries only. */
 static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *request)
 {
-    int64_t large[JOBQ_KV_MAX_ITEMS];
-    size_t large_count = 0, bytes = 0;
+    int64_t omitted_seqs[JOBQ_KV_MAX_ITEMS];
+    size_t omitted_count = 0, bytes = 0;
     int rc = 0;
 
     while (rc == 0 && rows->next(rows)) {
@@ -341,14 +360,15 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
             rc = jobq__sql_read_entry(rows, request->out, entry);
             bytes += entry->header.n + data_size;
             if (data_size > entry->data.n)
-                large[large_count++] = entry->position[0];
+                omitted_seqs[omitted_count++] = entry->position[0];
         }
-        if (rc == 0 && large_count == JOBQ_KV_MAX_ITEMS) {
-            rc = read_large_data(store, request, large, large_count);
-            large_count = 0;
+        if (rc == 0 && omitted_count == JOBQ_KV_MAX_ITEMS) {
+            rc = read_large_data(store, request, omitted_seqs, omitted_count);
+            omitted_count = 0;
         }
     }
-    return rc == 0 && large_count ? read_large_data(store, request, large, large_count) : rc;
+    return rc == 0 && omitted_count ? read_large_data(store, request, omitted_seqs, omitted_count)
+                                    : rc;
 }
 
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request)

@@ -12,7 +12,9 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/kv.sql.inc"
 
-/* The columns of SQL_KEYS_GET. The last four belong to the status row. */
+/* The columns of SQL_KEYS_GET. PART tells what a row is: the queue's status (SQL_PART_STATUS), a
+ * requested key (SQL_PART_KEY), or an item of the range with that index. Only the status row has
+ * the last four columns. */
 enum { PART, NAME, VALUE, VALUE_SIZE, NOW, CLAIM, WAKE_AT, FLAGS };
 
 typedef struct {
@@ -21,9 +23,11 @@ typedef struct {
      * values were too large to come with the range. */
     jobq_kv **unread;
     size_t unread_count;
-    size_t range_bytes[JOBQ_KV_MAX_RANGES];
+    size_t range_bytes[JOBQ_KV_MAX_RANGES]; /* the size of each range's items so far */
 } read_call;
 
+/* request->claim is the number that identifies the caller's claim, or 0 to read without one. The
+ * queue is busy if its row has another number. */
 static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
 {
     request->busy = request->claim && row->integer(row, CLAIM) != request->claim;
@@ -32,7 +36,8 @@ static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
     request->flags = request->busy ? 0 : (uint8_t)row->integer(row, FLAGS);
 }
 
-/* A key may have been requested more than once. */
+/* Copies the row's value to each of `keys` that has its name. A key may have been requested more
+ * than once. */
 static int read_value(const jobq__sql_rows *row, jobq_kv **keys, size_t count, jobq_batch *out)
 {
     char buffer[JOBQ_KV_MAX_KEY + 1];
@@ -44,6 +49,7 @@ static int read_value(const jobq__sql_rows *row, jobq_kv **keys, size_t count, j
     return 0;
 }
 
+/* Appends the row to the range with this index, or sets range->more if the range is full. */
 static int read_range_item(const jobq__sql_rows *row, read_call *call, size_t index)
 {
     jobq_kv_range *range = &call->request->ranges[index];
@@ -89,7 +95,7 @@ static int select_keys(mysql_store *store, const jobq_kv_read *request, jobq_kv 
 
 /* Reads some of the unread keys, starting at *next, and advances that. The first query also reads
  * the status and the ranges. */
-static int read_part(mysql_store *store, read_call *call, size_t *next, bool is_first)
+static int read_next_keys(mysql_store *store, read_call *call, size_t *next, bool is_first)
 {
     jobq_kv_read *request = call->request;
     jobq_kv **keys = call->unread + *next;
@@ -114,7 +120,7 @@ static int read_part(mysql_store *store, read_call *call, size_t *next, bool is_
     return rc;
 }
 
-/* Resets the output, which a failed attempt may have written. */
+/* Resets the output, which a failed attempt may have written, and lists all keys as unread. */
 static int prepare_output(mysql_store *store, read_call *call)
 {
     jobq_kv_read *request = call->request;
@@ -148,19 +154,20 @@ static int read_keys(mysql_store *store, jobq_kv_read *request)
     size_t next = 0;
     int rc = prepare_output(store, &call);
 
-    rc = rc ? rc : read_part(store, &call, &next, /* is_first */ true);
+    rc = rc ? rc : read_next_keys(store, &call, &next, /* is_first */ true);
     while (rc == 0 && !request->busy && next < call.unread_count)
-        rc = read_part(store, &call, &next, /* is_first */ false);
+        rc = read_next_keys(store, &call, &next, /* is_first */ false);
 
     /* A key of a range has no value if it was deleted between two of the queries. */
     for (size_t i = request->key_count; i < call.unread_count && rc == 0; i++)
         if (!call.unread[i]->value.p)
-            rc = jobq__mysql_repeat_read(store);
+            rc = jobq__mysql_fail_and_retry_read(store);
     return rc;
 }
 
-/* The query that reads the keys also tells whether the claim was free. */
-static int read_queue(mysql_store *store, void *context)
+/* SQL_CLAIM_TAKE does nothing if another process holds the claim. read_keys() finds that out and
+ * sets request->busy. */
+static int claim_and_read(mysql_store *store, void *context)
 {
     jobq_kv_read *request = context;
     int rc = 0;
@@ -169,7 +176,8 @@ static int read_queue(mysql_store *store, void *context)
         rc = jobq__mysql_run(store, SQL_CLAIM_TAKE,
                              ARGS(bytes_arg(request->queue), int_arg(request->claim),
                                   int_arg(request->claim_ms), int_arg(request->force)));
-    /* Another process is stuck in its commit. That is no reason to report an outage. */
+    /* A lock timeout means that the claim's holder is stuck in its commit. The store itself works,
+     * so the read goes on and reports the queue as busy. */
     if (rc < 0 && jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) && !store->broken) {
         jobq__error_clear();
         store->should_retry = false;
@@ -181,5 +189,5 @@ static int read_queue(mysql_store *store, void *context)
 
 int jobq__mysql_kv_read(void *handle, jobq_kv_read *request)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_queue, request);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, claim_and_read, request);
 }

@@ -9,6 +9,10 @@
  * 3. writes the coordinator's keys, and deletes the journal entries (job events) that it processed;
  * 4. admits (makes ready) the first blocked jobs of the groups whose limits allow it.
  *
+ * A group is a set of jobs that share limits, such as those of one tenant. Its jobs are blocked
+ * until they are admitted. Other code also commits without a claim, to push jobs, change keys or
+ * leave messages for the coordinator in the journal.
+ *
  * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
  * entries that an open transaction of the application has inserted.
  */
@@ -22,7 +26,8 @@ enum { GROUPS_PER_QUERY = 64, MAX_PAUSE_MS = 16 };
 
 /* ---- keys and messages ----------------------------------------------------------------------- */
 
-/* The server would close the connection without saying which value was too large. */
+/* Fails if the value is too large to send. The server would just close the connection, without
+ * saying which value it was. */
 static int check_size(const mysql_store *store, const char *what, jobq_slice value)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
@@ -36,6 +41,7 @@ static int check_size(const mysql_store *store, const char *what, jobq_slice val
                                   (long long)store->max_packet);
 }
 
+/* Applies the writes that have a value. A write without one is a deletion (delete_keys). */
 static int set_keys(mysql_store *store, const jobq_kv_commit *commit)
 {
     enum { ROW_SIZE = 3 };
@@ -91,6 +97,7 @@ static int add_messages(mysql_store *store, const jobq_kv_commit *commit)
 
 /* ---- admissions ------------------------------------------------------------------------------ */
 
+/* The progress of one admission, which is a request to admit the first `count` jobs of a group. */
 typedef struct {
     int64_t admitted;
     bool is_contended; /* another transaction has locked or removed the group's next job */
@@ -99,11 +106,11 @@ typedef struct {
 typedef struct {
     const jobq_kv_commit *commit;
     group_progress *groups; /* one for each admission */
-    /* The candidates: the first blocked jobs of each group, in order. */
+    /* The candidates: the first blocked jobs of each group, in order, by primary key. */
     int64_t seqs[JOBQ_KV_MAX_ITEMS];
     size_t group_indexes[JOBQ_KV_MAX_ITEMS]; /* into `groups` and the commit's admissions */
     size_t count;
-    bool is_contended; /* some group is */
+    bool any_contended;
 } admission_call;
 
 static int compare_integers(const void *a, const void *b)
@@ -113,7 +120,8 @@ static int compare_integers(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* Adds the candidates of `count` admissions. The query is padded with groups of limit 0. */
+/* Adds the candidates of `count` admissions, starting at `first`. To reuse a prepared statement,
+ * the query is padded to a standard length with subqueries that have LIMIT 0. */
 static int find_candidates(mysql_store *store, admission_call *call, size_t first, size_t count)
 {
     enum { ROW_SIZE = 4 };
@@ -160,7 +168,7 @@ static int lock_candidates(mysql_store *store, admission_call *call)
     if ((size_t)locked_count == total)
         return 0;
 
-    call->is_contended = true;
+    call->any_contended = true;
     call->count = 0;
     for (size_t i = 0; i < total; i++) {
         group_progress *group = &call->groups[call->group_indexes[i]];
@@ -183,7 +191,7 @@ static int choose_jobs(mysql_store *store, admission_call *call)
     int rc = 0;
 
     call->count = 0;
-    call->is_contended = false;
+    call->any_contended = false;
     memset(call->groups, 0, total * sizeof(*call->groups));
     for (size_t first = 0; first < total && rc == 0; first += GROUPS_PER_QUERY)
         rc = find_candidates(store, call, first,
@@ -191,10 +199,11 @@ static int choose_jobs(mysql_store *store, admission_call *call)
     return rc == 0 && call->count > 0 ? lock_candidates(store, call) : rc;
 }
 
-/* Makes the candidates ready, with one statement for all jobs that get the same flags. */
+/* Makes the candidates ready, and counts them for their groups. Each job gets its admission's
+ * flags, which say how it counts against the limits. Jobs with the same flags share one UPDATE. */
 static int admit_candidates(mysql_store *store, admission_call *call)
 {
-    bool is_done[UINT8_MAX + 1] = {false};
+    bool flags_seen[UINT8_MAX + 1] = {false};
     int64_t seqs[JOBQ_KV_MAX_ITEMS];
     int rc = 0;
 
@@ -203,9 +212,9 @@ static int admit_candidates(mysql_store *store, admission_call *call)
         size_t count = 0;
 
         call->groups[call->group_indexes[first]].admitted++;
-        if (is_done[flags])
+        if (flags_seen[flags])
             continue;
-        is_done[flags] = true;
+        flags_seen[flags] = true;
         for (size_t i = first; i < call->count; i++)
             if (call->commit->admissions[call->group_indexes[i]].flags == flags)
                 seqs[count++] = call->seqs[i];
@@ -239,9 +248,9 @@ static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_adm
     return rc < 0 ? rc : 0;
 }
 
-/* Waiting for a blocked job that another client has locked would stop the whole queue. The commit
- * therefore tries again for 31 ms, which is enough for the driver's own transactions, and then
- * leaves that group for later. */
+/* Carries out the commit's admissions. Waiting for a job that another client has locked would stop
+ * the whole queue. Instead, this tries again after 1, 2, 4, 8 and 16 ms, which outlasts the
+ * driver's own transactions, and then leaves that group for a later round. */
 static int admit(mysql_store *store, const jobq_kv_commit *commit)
 {
     admission_call call = {.commit = commit,
@@ -252,7 +261,7 @@ static int admit(mysql_store *store, const jobq_kv_commit *commit)
     if (!call.groups)
         return jobq__error_nomem();
     rc = choose_jobs(store, &call);
-    for (long pause_ms = 1; rc == 0 && call.is_contended && pause_ms <= MAX_PAUSE_MS;
+    for (long pause_ms = 1; rc == 0 && call.any_contended && pause_ms <= MAX_PAUSE_MS;
          pause_ms *= 2) {
         nanosleep(&(struct timespec){0, pause_ms * 1000000}, NULL);
         rc = choose_jobs(store, &call);
@@ -278,14 +287,16 @@ static bool has_changes(const jobq_kv_commit *commit)
            commit->admission_count;
 }
 
-/* Starts the transaction, unless the release is all there is to do. */
-static int release_claim(mysql_store *store, jobq_kv_commit *commit)
+/* Releases the claim, or sets commit->result if it was lost. If there is more to do, this first
+ * starts a transaction, with a short idle timeout so that a frozen process cannot stop the
+ * queue. */
+static int begin_and_release_claim(mysql_store *store, jobq_kv_commit *commit)
 {
     int rc = has_changes(commit) ? jobq__mysql_begin_short(store) : 0;
 
     if (rc < 0)
         return rc;
-    store->in_doubt = !store->in_transaction;
+    store->in_doubt = !store->in_transaction; /* a lost reply may hide an autocommit */
     rc = jobq__mysql_run(store, SQL_CLAIM_RELEASE,
                          ARGS(bytes_arg(commit->queue), int_arg(commit->claim),
                               int_arg(commit->wake_at_ms), int_arg(commit->flags)));
@@ -295,8 +306,9 @@ static int release_claim(mysql_store *store, jobq_kv_commit *commit)
     return rc;
 }
 
-/* A commit that only changes keys is removing outbox messages that it has delivered. Later rounds
- * would try to remove them too, so a frozen process must not keep them locked. */
+/* Starts the transaction of a commit that has no claim. If it only changes keys, it is deleting
+ * stored messages after their delivery to another queue. Later rounds would try to delete the same
+ * keys, so the short idle timeout keeps a frozen process from holding their locks. */
 static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
 {
     const bool only_changes_keys = commit->push_count == 0 && commit->message_count == 0;
@@ -304,8 +316,9 @@ static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
     return only_changes_keys ? jobq__mysql_begin_short(store) : jobq__mysql_begin(store);
 }
 
-/* An application's transaction can write a key without the claim. The commit is rejected if that
- * key no longer has the value that the round read. */
+/* Locks commit->expected.key, and rejects the commit like one with a lost claim if the key no
+ * longer has the value that the round read. The claim alone does not protect the key, because an
+ * application's transaction can write it without one. */
 static int check_expected_key(mysql_store *store, jobq_kv_commit *commit)
 {
     const mysql_arg queue = bytes_arg(commit->queue), name = bytes_arg(commit->expected.key),
@@ -331,6 +344,7 @@ static int push_jobs(mysql_store *store, commit_call *call)
     return rc;
 }
 
+/* Returns the server's time in `commit` and, after a successful round, when the next one is due. */
 static int read_status(mysql_store *store, jobq_kv_commit *commit)
 {
     enum { NOW, HAS_JOURNAL };
@@ -361,6 +375,7 @@ static int apply_changes(mysql_store *store, const jobq_kv_commit *commit)
     return rc == 0 && commit->admission_count ? admit(store, commit) : rc;
 }
 
+/* A rejected commit is not an error: it is rolled back, and commit->result gives the reason. */
 static int run_commit(mysql_store *store, void *context)
 {
     commit_call *call = context;
@@ -368,7 +383,8 @@ static int run_commit(mysql_store *store, void *context)
     int rc;
 
     commit->result = 0;
-    rc = commit->claim ? release_claim(store, commit) : begin_without_claim(store, commit);
+    rc =
+        commit->claim ? begin_and_release_claim(store, commit) : begin_without_claim(store, commit);
     store->no_wait = commit->no_wait;
     if (rc == 0 && commit->result == 0 && commit->expected.key.p)
         rc = check_expected_key(store, commit);

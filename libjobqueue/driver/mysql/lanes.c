@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets the coordinator look at waiting jobs without locking them (peek), and move them between
- * lanes. The coordinator is the code that applies limits, fires schedules and advances flows
+ * lanes. The coordinator is the code that applies concurrency and rate limits
  * (doc/internals/coordination.md).
  *
- * A lane is the waiting line of those jobs of a group to which the same limits and pauses apply.
- * Its name, stored in group_name, is the group's name with an optional suffix. Its jobs are blocked
- * until the coordinator admits them, that is, makes them ready. A move is skipped if the job is
- * locked or has changed since the peek.
+ * A lane holds those jobs of a group to which the same limits and pauses apply. For example, if
+ * SendMail jobs are paused, those of the group "tenant-1" move to a lane of their own, so that they
+ * do not hold up its other jobs. The column group_name holds the lane: the group's name with an
+ * optional suffix.
+ *
+ * The jobs of a lane are blocked until the coordinator admits them, that is, makes them ready. A
+ * move blocks the job in its new lane, even if it was admitted. It is skipped if the job is locked
+ * or has changed since the peek.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/lanes.sql.inc"
@@ -26,7 +30,8 @@ static int read_jobs(mysql_store *store, const mysql_call *query, jobq_peek *pee
     return jobq__sql_read_peeked_jobs(rows, peek);
 }
 
-/* Reads as many ranges from `first` on as fit into one query, which is padded with limits of 0. */
+/* Reads the first blocked jobs of up to LANES_PER_QUERY lanes, starting at peek->ranges[first]. To
+ * reuse a prepared statement, the query is padded with subqueries that have LIMIT 0. */
 static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
 {
     const size_t left = peek->range_count - first;
@@ -59,11 +64,13 @@ static int peek_admitted(mysql_store *store, jobq_peek *peek)
                                            int_arg((int64_t)range->limit)),
                               .repeat = count};
 
+    /* The column `rank` has two values for each priority. Admitted jobs have the even one. */
     for (size_t priority = 0; priority < count; priority++)
-        ranks[priority] = jobq__sql_rank((int)priority) & ~1; /* admitted jobs have the even rank */
+        ranks[priority] = jobq__sql_rank((int)priority) & ~1;
     return read_jobs(store, &query, peek);
 }
 
+/* Each range names a lane and a number of jobs. A range without a lane asks for admitted jobs. */
 static int peek_ranges(mysql_store *store, void *context)
 {
     jobq_peek *peek = context;
@@ -83,7 +90,8 @@ int jobq__mysql_peek(void *handle, jobq_peek *peek)
 
 /* ---- moves ----------------------------------------------------------------------------------- */
 
-/* The parameters of SQL_JOBS_MOVE. */
+/* The parameters of SQL_JOBS_MOVE, with one element for each job: its primary key, and its new
+ * available_at, JOBQ_ADMISSION_* flags and lane. go_first puts it at the front of that lane. */
 typedef struct {
     int64_t seqs[MOVES_PER_QUERY], times[MOVES_PER_QUERY];
     int64_t flags[MOVES_PER_QUERY], go_first[MOVES_PER_QUERY];
@@ -119,8 +127,8 @@ static const jobq_move *find_move(const jobq_move *moves, size_t count, int64_t 
     return NULL;
 }
 
-static bool is_as_peeked(const jobq_peeked_job *peeked, const mysql_journal_job *job,
-                         int64_t available_at_ms)
+static bool is_unchanged_since_peek(const jobq_peeked_job *peeked, const mysql_journal_job *job,
+                                    int64_t available_at_ms)
 {
     return peeked->available_at_ms == available_at_ms &&
            jobq__slice_equal(peeked->lane, job->group) &&
@@ -158,7 +166,8 @@ static int move_chunk(mysql_store *store, jobq_slice queue, const jobq_move *mov
         mysql_journal_job job;
 
         rc = jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job);
-        if (rc == 0 && move && is_as_peeked(move->job, &job, rows->integer(rows, AVAILABLE_AT)))
+        if (rc == 0 && move &&
+            is_unchanged_since_peek(move->job, &job, rows->integer(rows, AVAILABLE_AT)))
             add_move(store, &lists, move, &job);
     }
     return rc < 0 || lists.count == 0 ? rc : update_jobs(store, &lists);

@@ -9,9 +9,10 @@
 
 typedef struct {
     jobq_renewal *renewal;
-    int64_t was_rescued;
+    int64_t was_rescued; /* a boolean: the worker has lost jobs since its last renewal */
 } renew_call;
 
+/* Executes one of the statements that add or renew a worker, which all have the same parameters. */
 static int write_worker(mysql_store *store, const char *sql, const jobq_renewal *renewal)
 {
     const jobq_slice running = {renewal->running_count ? renewal->running : NULL,
@@ -25,7 +26,8 @@ static int write_worker(mysql_store *store, const char *sql, const jobq_renewal 
                                 bytes_arg(renewal->status), bytes_arg(renewal->schedules)));
 }
 
-/* Runs in the transaction that reserves jobs for the worker. */
+/* Makes sure that a worker has a record and a valid lease, in the transaction that reserves jobs
+ * for it. status->worker is the record's primary key, or 0 if there is none yet. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status)
 {
@@ -81,6 +83,7 @@ static int renew(mysql_store *store, void *context)
     return rc;
 }
 
+/* If jobs were rescued, the lease is still renewed, but an error tells the worker of its loss. */
 int jobq__mysql_renew(void *handle, jobq_renewal *renewal)
 {
     renew_call call = {.renewal = renewal};

@@ -11,12 +11,15 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/list.sql.inc"
 
+/* The forms. KEYS_ONLY omits the payload, error, history and result. WITHOUT_LARGE omits only a
+ * large body or result. */
 enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
 #define PAGE_QUERIES(from)                                              \
     SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from, \
         SQL_PAGE_SELECT_WITHOUT_LARGE " " from
 
-/* There is one listing for each state, and these. */
+/* page_queries is indexed by job state. These further listings are numbered after the states. A
+ * blocked job is one that waits for a concurrency or rate limit. */
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP, RETRYING };
 
 static const char *const page_queries[][LISTING_FORMS] = {
@@ -71,6 +74,8 @@ static int choose_form(const jobq_list_params *params)
     return params->omits_large ? WITHOUT_LARGE : WHOLE_JOBS;
 }
 
+/* Reads one page. `after` is the sort key of the previous page's last job. All listings get the
+ * same arguments, and each uses those that it needs. */
 static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;

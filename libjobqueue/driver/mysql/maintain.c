@@ -12,12 +12,15 @@
 enum { RETRY_DELAY_MS = 50 }; /* when all due rows are locked */
 /* An ownerless job is reserved by a worker whose record no longer exists. */
 enum { REPAIR_EVERY_US = 5000000, MAX_OWNERLESS_JOBS = 100 };
+enum { MAX_CHANGES = 2 };
 
-/* One transaction that locks rows and applies one or two changes to them. */
+/* One transaction that locks due rows and applies one or two changes to them. */
 typedef struct {
-    const char *lock, *changes[2];
-    bool changes_jobs; /* whether the rows count towards jobq_maintenance.handled */
-    /* Reports the change in the coordinator's journal, for the rows that `lock` has marked. */
+    const char *lock; /* returns each row's primary key, and whether to pass it to `journal` */
+    const char *changes[MAX_CHANGES]; /* these get the keys, the time and the number of keys */
+    bool changes_jobs;                /* whether the rows count towards jobq_maintenance.handled */
+    /* Reports the change in the journal, the table of job events that limits, batches and chains
+     * read. May be NULL. */
     int (*journal)(mysql_store *store, const int64_t *seqs, size_t count);
 } maintenance_step;
 
@@ -48,13 +51,14 @@ static size_t remaining_limit(const jobq_maintenance *params)
     return (params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH) - params->handled;
 }
 
-/* Returns the number of rows. */
-static int lock_rows(mysql_store *store, const maintenance_step *step, int64_t now_ms, size_t limit,
-                     int64_t *keys)
+/* Locks up to `limit` due rows, stores their primary keys in `keys`, and reports their coming
+ * change. Returns the number of rows, or an error. */
+static int lock_and_journal_rows(mysql_store *store, const maintenance_step *step, int64_t now_ms,
+                                 size_t limit, int64_t *keys)
 {
     enum { KEY, USES_JOURNAL };
-    int64_t marked[MYSQL_MAX_BATCH];
-    size_t count = 0, marked_count = 0;
+    int64_t to_report[MYSQL_MAX_BATCH];
+    size_t count = 0, report_count = 0;
     jobq__sql_rows *rows;
     int rc = jobq__mysql_select(store, step->lock, ARGS(int_arg(now_ms), int_arg((int64_t)limit)),
                                 &rows);
@@ -62,10 +66,10 @@ static int lock_rows(mysql_store *store, const maintenance_step *step, int64_t n
     for (; rc == 0 && count < limit && rows->next(rows); count++) {
         keys[count] = rows->integer(rows, KEY);
         if (rows->integer(rows, USES_JOURNAL))
-            marked[marked_count++] = keys[count];
+            to_report[report_count++] = keys[count];
     }
-    if (rc == 0 && marked_count && step->journal)
-        rc = step->journal(store, marked, marked_count);
+    if (rc == 0 && report_count && step->journal)
+        rc = step->journal(store, to_report, report_count);
     return rc ? rc : (int)count;
 }
 
@@ -81,10 +85,10 @@ static int run_step(mysql_store *store, jobq_maintenance *params, const maintena
     rc = jobq__mysql_begin(store);
     if (rc < 0)
         return rc;
-    count = lock_rows(store, step, params->now_ms, limit, keys);
+    count = lock_and_journal_rows(store, step, params->now_ms, limit, keys);
     if (count < 0)
         return count;
-    for (int i = 0; i < 2 && step->changes[i] && count > 0 && rc == 0; i++)
+    for (int i = 0; i < MAX_CHANGES && step->changes[i] && count > 0 && rc == 0; i++)
         rc = jobq__mysql_run(store, step->changes[i],
                              ARGS(int_list_arg(keys, (size_t)count), now, int_arg(count)));
     rc = rc ? rc : jobq__mysql_commit(store);
@@ -101,7 +105,8 @@ typedef struct {
     jobq_slice crash_entry; /* the history entry for its crashed jobs; absent = none */
 } expired_worker;
 
-/* Returns 1 if the worker was locked and is still expired, 0 if not, or an error. */
+/* Locks the worker's record and fills in the rest of `worker`. Returns 1, 0 if the record is locked
+ * elsewhere or no longer expired, or an error. */
 static int lock_worker(mysql_store *store, const jobq_maintenance *params, expired_worker *worker)
 {
     enum { RUNNING, ID };
@@ -130,6 +135,7 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *params, expir
     return worker->crash_entry.p ? 1 : jobq__error_nomem();
 }
 
+/* A job's primary key (seq) and a random number (nonce) identify one reservation of it. */
 static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce)
 {
     const jobq_lease_token *tokens = worker->running.p;
@@ -140,9 +146,9 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* A job that the worker had reported as running counts as a crash. Any other job counts as a stall,
- * which uses up no attempt. However, stalls_per_crash consecutive stalls count as one crash.
- * Returns the number of jobs. */
+/* Makes an expired worker's jobs ready again. A job that the worker had reported as running counts
+ * as a crash. Any other job counts as a stall, which uses up no attempt. However, stalls_per_crash
+ * consecutive stalls count as one crash. Returns the number of jobs. */
 static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
                        const expired_worker *worker)
 {
@@ -197,7 +203,8 @@ static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t k
     return rc;
 }
 
-static int rescue_expired_workers(mysql_store *store, jobq_maintenance *params)
+/* Rescues the jobs of each expired worker, and then deletes the records of long-expired workers. */
+static int rescue_and_purge_workers(mysql_store *store, jobq_maintenance *params)
 {
     int64_t key = 0;
     int rc = 0;
@@ -217,10 +224,11 @@ static int rescue_expired_workers(mysql_store *store, jobq_maintenance *params)
 
 /* ---- running the steps ----------------------------------------------------------------------- */
 
+/* Sets params->now_ms, and params->next_due_ms to when maintenance next has work (0 = never). */
 static int read_next_due(mysql_store *store, jobq_maintenance *params)
 {
     mysql_status status;
-    /* An empty worker id excludes no worker from the lease expiry times. */
+    /* The query ignores the lease of the given worker. With an empty id, it covers all workers. */
     const int rc = jobq__mysql_read_status(store, &(jobq_exchange){.worker = {"", 0}},
                                            /* check_ready */ false, &status);
 
@@ -248,7 +256,7 @@ static int maintain(mysql_store *store, void *context)
         return rc;
     rc = run_step(store, params, &promote_due);
     if (rc == 0 && params->allow_rescue)
-        rc = rescue_expired_workers(store, params);
+        rc = rescue_and_purge_workers(store, params);
     rc = rc ? rc : run_step(store, params, &purge_done);
     rc = rc ? rc : run_step(store, params, &purge_dead);
     params->more = remaining_limit(params) == 0;

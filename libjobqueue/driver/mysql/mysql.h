@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal interface of the driver for MariaDB and MySQL. A job is one row of jobqueue_job from its
- * push to its deletion. sql/schema.sql describes the tables, and the SQL_* macros are generated
- * from sql/queries/.
+ * push to its deletion, and `seq` is its primary key. sql/schema.sql describes the tables, and the
+ * SQL_* macros are generated from sql/queries/. Unless stated otherwise, a function returns 0 or a
+ * negative error code.
  *
- * Terms used below: an exchange is one store call that settles a worker's finished jobs (records
- * their outcomes) and reserves new ones. A rescued job is one that became ready again because its
- * worker's lease expired. A successor is a job that waits for a reserved job to release its unique
- * key. The control version is a counter of pauses, restarts and cancel requests. A blocked job
- * waits for the coordinator, which reads the journal (doc/internals/coordination.md).
- *
- * The coordinator is the code that applies limits, fires schedules and advances flows
- * (doc/internals/coordination.md). Attachments are named values that are stored with a job, such as
- * the results of its steps.
+ * Terms:
+ * - Exchange: the call that settles a worker's finished jobs (stores their outcomes) and reserves
+ *   new ones.
+ * - Rescued job: one that became ready again because its worker's lease expired.
+ * - Successor: a job that waits for another job, the owner, to release their unique key.
+ * - Attachments: named values stored with a job, such as its saved progress.
+ * - Control version: a counter of pauses, restarts and cancel requests.
+ * - Coordinator: the code that applies limits, fires schedules and advances batches and chains
+ *   (doc/internals/coordination.md). Workers take turns to run it, and one run is a round.
+ * - Journal: the table of job events that the coordinator reads.
+ * - Admission: the coordinator's permission to run a job that has a group, such as a tenant. Until
+ *   it has one, the job is blocked.
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -44,18 +48,18 @@ struct mysql_store {
     MYSQL *db; /* NULL: not connected */
     mysql_statement *statements;
     int64_t last_used_us;
-    int64_t max_packet;
-    int64_t server_start_ms;     /* on the server's clock; 0 = not read yet */
-    int64_t server_id;           /* distinguishes servers behind the same address */
-    int64_t session;             /* CONNECTION_ID(); 0 = unknown */
-    jobq__schema schema;         /* valid if has_read_schema */
-    bool has_read_schema;        /* on this connection */
-    bool no_wait;                /* statements fail instead of waiting for a row lock */
-    bool supports_compound;      /* compound statements (BEGIN ... END) */
-    bool supports_bulk;          /* bulk execution (client/bulk.c) */
-    bool has_snapshot_isolation; /* it caused an error; the next connection turns it off */
-    bool has_routines;           /* the stored procedures exist */
-    bool use_push_function;      /* valid if has_routines is set; see tx_statement.c */
+    int64_t max_packet;         /* the server's max_allowed_packet */
+    int64_t server_start_ms;    /* on the server's clock; 0 = not read yet */
+    int64_t server_id;          /* distinguishes servers behind the same address */
+    int64_t session;            /* CONNECTION_ID(); 0 = unknown */
+    jobq__schema schema;        /* valid if schema_is_cached */
+    bool schema_is_cached;      /* on this connection */
+    bool no_wait;               /* statements fail instead of waiting for a row lock */
+    bool supports_compound;     /* compound statements (BEGIN ... END) */
+    bool supports_bulk;         /* bulk execution (client/bulk.c) */
+    bool hit_snapshot_conflict; /* the next connection disables innodb_snapshot_isolation */
+    bool has_routines;          /* the stored procedures exist */
+    bool use_push_function;     /* valid if has_routines is set; see tx_statement.c */
     struct {
         int64_t session; /* 0 = none */
         int64_t server_id, server_start_ms;
@@ -71,10 +75,10 @@ struct mysql_store {
     bool should_retry;   /* the last error is transient, such as a deadlock */
     bool was_connected;  /* the connection was already open when the attempt began */
     bool in_transaction;
-    bool is_short;       /* the transaction was started by jobq__mysql_begin_short */
-    bool in_doubt;       /* if the connection breaks now, the write may have happened */
-    bool report_unknown; /* report a write that is in doubt as JOBQ_EUNKNOWN */
-    jobq__buf journal;   /* the entries that the transaction will write (journal.c) */
+    bool has_short_timeout; /* jobq__mysql_begin_short has lowered wait_timeout */
+    bool in_doubt;          /* if the connection breaks now, the write may have happened */
+    bool report_unknown;    /* report a write that is in doubt as JOBQ_EUNKNOWN */
+    jobq__buf journal;      /* the entries that the transaction will write (journal.c) */
 
     /* Reserving and polling. */
     size_t reserved_count;    /* by the last exchange */
@@ -93,7 +97,7 @@ struct mysql_store {
         int64_t validated_us; /* when a push last validated the cache */
     } capacity_cache;
     int64_t last_repair_us; /* when maintenance last looked for jobs without an owner */
-    int64_t compact_at_ms;  /* monotonic; see jobq__mysql_add_activity */
+    int64_t compact_at_ms;  /* monotonic; when jobq__mysql_compact_all_deltas is next due */
 };
 
 /* Matches the `increment` fragment in SQL. */
@@ -119,7 +123,7 @@ enum {
     MYSQL_TRANSACTION = 2,        /* wrap the work in a transaction */
     MYSQL_REPORT_UNKNOWN = 4,     /* report a lost reply to a write as JOBQ_EUNKNOWN */
     MYSQL_NEEDS_SERVER_START = 8, /* the work uses store->server_start_ms */
-    MYSQL_FEW_RETRIES = 16 /* enough to outlast the driver's own locks, with store->no_wait */
+    MYSQL_FEW_RETRIES = 16        /* stop retrying after a few milliseconds; for store->no_wait */
 };
 /* Connects if necessary and calls `work`, retrying transient errors until the deadline. An open
  * transaction is committed on success and rolled back on failure. A positive result of `work`
@@ -142,7 +146,7 @@ int jobq__mysql_check_server_version(const char *version);
 int jobq__mysql_load_server_start(mysql_store *store);
 /* A connection that is dropped during a statement is recorded. The next connection kills that
  * session first, so that the old statement cannot take effect later. */
-void jobq__mysql_abandon_session(mysql_store *store);
+void jobq__mysql_remember_broken_session(mysql_store *store);
 int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
@@ -168,15 +172,16 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error);
+/* Returns the size of the largest job that a server with this max_allowed_packet can store. */
 int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
 /* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. An expired job with
  * that id is deleted. */
-int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item);
+int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
 /* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
  * current transaction. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
 
-/* Replaces the job that owns the item's unique key. Returns 1 if the item has its result, or 0 if
+/* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
  * the key is free. `has_capacity` says whether the queue can take another job. */
 int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity);
 /* Passes a unique key that the current transaction has released to its successor, if any. Unless
@@ -196,8 +201,8 @@ typedef struct {
     jobq_push *items;
     size_t count;
     bool fail_if_oversized; /* an oversized job is an error, and not just that item's result */
-    /* An INSERT waits for a transaction that is changing the owner of its unique key, such as one
-     * that has executed a doneStatement. With this flag, the item conflicts with it at once. */
+    /* Look up each unique key before the INSERT, and report a conflict at once. The INSERT would
+     * wait for an application's transaction that is completing the key's owner. */
     bool check_keys_first;
     mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
     size_t quota_count;
@@ -207,14 +212,17 @@ typedef struct {
 int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch);
 void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc);
 
-bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue);
+/* These three read, fill and empty store->capacity_cache. */
+bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);
 void jobq__mysql_clear_capacities(mysql_store *store);
 /* Sets quota->remaining. Counts the queue's jobs if the estimate is less than `needed`. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
-/* Records the added jobs. Must run in the transaction that inserts them. */
+/* Inserts a size delta, a row that says how many jobs a push has added to a queue. Must run in the
+ * transaction that inserts the jobs. */
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
-/* These run as separate operations. Compaction is only an optimization, so errors are ignored. */
+/* These replace the size deltas by a new count of the queue, in operations of their own. That is
+ * only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
@@ -225,7 +233,8 @@ int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
 /* ---- lanes.c --------------------------------------------------------------------------------- */
 
-/* Applies or skips the moves in the current transaction. */
+/* Moves jobs between the waiting lines (lanes) of their groups, in the current transaction. Skips
+ * jobs that are locked or have changed. */
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
@@ -234,8 +243,8 @@ int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move 
 /* What the journal needs to know about a job. The slices are in store->scratch. */
 typedef struct {
     jobq_slice queue, id, group, header;
-    uint8_t admission;
-    bool journaled;
+    uint8_t admission; /* JOBQ_ADMISSION_*: how the job counts against limits */
+    bool journaled;    /* its end must be reported, for example to its batch */
 } mysql_journal_job;
 /* Reads the fragment journal_columns, which starts at the column `first`. */
 int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
@@ -263,13 +272,15 @@ int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, si
 int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count);
 int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count);
 
+/* Whether the current transaction has entries for the queue that are not flushed (inserted) yet. */
 bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_flush_journal(mysql_store *store);
+/* These read entries for a round, and delete those that the round has processed. */
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request);
 int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit);
 /* Fails an operation in such a way that it is repeated, because data that it was reading has been
  * deleted. */
-int jobq__mysql_repeat_read(mysql_store *store);
+int jobq__mysql_fail_and_retry_read(mysql_store *store);
 
 /* ---- status.c, lease.c, history.c, wait.c ---------------------------------------------------- */
 
@@ -326,10 +337,10 @@ int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_sli
 int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
                              jobq_record *job);
 
-/* Records the result of an exchange, so that a wait immediately after it can skip its first
- * poll. */
-void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *exchange, int rc,
-                                 bool active);
+/* Remembers whether an exchange found the queues empty, so that a wait immediately after it can
+ * skip its first poll. `active` says that it settled or reserved jobs. */
+void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
+                                   bool active);
 
 /* ---- the operations of jobq_driver (driver.c) ------------------------------------------------ */
 

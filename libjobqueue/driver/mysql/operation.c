@@ -2,9 +2,9 @@
  *
  * Transactions, and the retry loop around every operation of the driver.
  *
- * A short transaction is one that the server rolls back if the client is silent for
- * SHORT_TRANSACTION_IDLE_S, so that a frozen process cannot keep its locks. A commit is in doubt
- * while its reply is outstanding. mysql.h documents the functions.
+ * When a statement fails, client/error.c sets store->should_retry if the error is transient, and
+ * store->broken if the connection must be closed. store->in_doubt tells it that a commit is under
+ * way, so that a lost reply leaves the outcome unknown.
  */
 #include <stdio.h>
 #include <time.h>
@@ -24,16 +24,20 @@ int jobq__mysql_begin(mysql_store *store)
     return rc;
 }
 
+/* Starts a transaction that the server rolls back if this process is silent for
+ * SHORT_TRANSACTION_IDLE_S, so that a frozen process cannot keep its locks. One statement turns
+ * autocommit off and lowers wait_timeout. */
 int jobq__mysql_begin_short(mysql_store *store)
 {
     char sql[sizeof(SQL_SHORT_TRANSACTION_BEGIN) + 16];
 
     snprintf(sql, sizeof(sql), SQL_SHORT_TRANSACTION_BEGIN, SHORT_TRANSACTION_IDLE_S);
-    store->in_transaction = store->is_short = true; /* a rollback restores the session */
+    /* These are set first, so that the session's settings are also restored after a failure. */
+    store->in_transaction = store->has_short_timeout = true;
     return jobq__mysql_query(store, sql);
 }
 
-/* Commits whatever was not rolled back, and restores the session's settings. */
+/* Restores wait_timeout and autocommit. The latter commits the transaction if it is still open. */
 static int end_short_transaction(mysql_store *store)
 {
     char sql[sizeof(SQL_SHORT_TRANSACTION_COMMIT) + 16];
@@ -41,10 +45,12 @@ static int end_short_transaction(mysql_store *store)
 
     snprintf(sql, sizeof(sql), SQL_SHORT_TRANSACTION_COMMIT, MYSQL_SERVER_IDLE_S);
     rc = jobq__mysql_query(store, sql);
-    store->is_short = rc < 0;
+    store->has_short_timeout = rc < 0;
     return rc;
 }
 
+/* Inserts the job events that the transaction has collected (journal.c), and commits. After a
+ * failure the transaction still counts as open, so that it is rolled back. */
 int jobq__mysql_commit(mysql_store *store)
 {
     int rc = jobq__mysql_flush_journal(store);
@@ -52,13 +58,15 @@ int jobq__mysql_commit(mysql_store *store)
     if (rc < 0)
         return rc;
     store->in_doubt = true;
-    rc = store->is_short ? end_short_transaction(store) : jobq__mysql_query(store, "COMMIT");
+    rc = store->has_short_timeout ? end_short_transaction(store)
+                                  : jobq__mysql_query(store, "COMMIT");
     store->in_doubt = false;
     store->in_transaction = rc < 0;
     return rc;
 }
 
-/* A broken connection needs no ROLLBACK, because closing it has the same effect. */
+/* Rolls back any open transaction, and preserves the error that led to this. A broken connection
+ * needs no ROLLBACK, because closing it has the same effect. */
 void jobq__mysql_roll_back(mysql_store *store)
 {
     const bool should_retry = store->should_retry;
@@ -72,7 +80,7 @@ void jobq__mysql_roll_back(mysql_store *store)
         return;
     jobq__error_save(&saved);
     if (jobq__mysql_query(store, "ROLLBACK") < 0 ||
-        (store->is_short && end_short_transaction(store) < 0))
+        (store->has_short_timeout && end_short_transaction(store) < 0))
         store->broken = true;
     jobq__error_restore(&saved);
     store->should_retry = should_retry;
@@ -127,6 +135,8 @@ static bool back_off(const mysql_store *store, int retries)
     return true;
 }
 
+/* Connects if necessary, calls `work`, and commits if a transaction is open. Transient errors are
+ * retried until read_timeout has passed. A positive result of `work` is returned as 0. */
 int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
                               void *context)
 {

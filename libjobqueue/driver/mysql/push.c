@@ -2,12 +2,14 @@
  *
  * Stores jobs with multi-row INSERTs. Unique indexes detect conflicts; the queries that distinguish
  * a duplicate id from a duplicate unique key run only after an INSERT has failed. A job is stored
- * individually if it replaces another job or goes to a nearly full queue.
+ * individually if it replaces another job or goes to a nearly full queue. A rejected job is not an
+ * error of the call, and only gets the reason in its `result`.
  *
- * The INSERT also validates the connection's cache of queue capacities. If the cache is stale the
- * INSERT fails, and the push is retried after reloading it. A single plain job skips this
- * check if the cache was validated within VALIDATE_EVERY_US, so it can miss a capacity that was set
- * within that time.
+ * A queue can have a capacity, a maximum number of jobs. During a push, a quota tracks how many
+ * more fit. Each connection caches which queues have a capacity, and the INSERT validates that
+ * cache: if it is stale, the INSERT fails and the push is retried after reloading it. A single
+ * plain job (is_plain) skips this check if the cache was validated within VALIDATE_EVERY_US, so it
+ * can miss a capacity that was set within that time.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -91,7 +93,8 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 }
 
 /* A validating INSERT signals a stale capacity cache or a read-only server by writing NULL to a NOT
- * NULL column. This finds out which of the two it was. */
+ * NULL column. This finds out which of the two it was. It reloads a stale cache and requests a
+ * retry of the operation. It always returns an error. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error)
 {
     struct jobq_error saved;
@@ -127,9 +130,10 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
-/* A job that has a group and is due must wait for the group's limits, which learn of it from the
- * journal (journal.c). Only the server knows whether an absolute due time has passed. */
-static int journal_arrivals(mysql_store *store, const jobq_push *items, size_t count)
+/* Reports the new jobs that now wait for a limit, which are those that have a group and are due.
+ * The limits learn of them from the journal, the table of job events (journal.c). Jobs with an
+ * absolute due time need a query, because only the server knows whether that time has passed. */
+static int report_blocked_jobs(mysql_store *store, const jobq_push *items, size_t count)
 {
     jobq_slice timed_ids[MYSQL_MAX_BATCH];
     size_t timed_count = 0;
@@ -174,12 +178,13 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
         store->capacity_cache.validated_us = now_us;
     for (size_t i = 0; i < count; i++)
         items[i].result = JOBQ_PUSH_STORED;
-    return journal_arrivals(store, items, count);
+    return report_blocked_jobs(store, items, count);
 }
 
 /* ---- conflicts ------------------------------------------------------------------------------- */
 
-/* Leaves no transaction open that it has started. */
+/* Deletes a finished job whose retention has ended, by primary key. With uses_journal, the deletion
+ * is reported in the journal, for which a transaction is started and committed if none is open. */
 static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
 {
     const bool own_transaction = uses_journal && !store->in_transaction;
@@ -191,7 +196,9 @@ static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal
     return rc == 0 && own_transaction ? jobq__mysql_commit(store) : rc;
 }
 
-int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item)
+/* If the item's id is in use, sets its result and returns 1. Returns 0 if the id is free, or has
+ * been freed by deleting a job whose retention has ended. */
+int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
 {
     enum { EXPIRED_SEQ, USES_JOURNAL };
     jobq__sql_rows *row;
@@ -210,7 +217,7 @@ int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item)
 static int find_conflict(mysql_store *store, jobq_push *item)
 {
     jobq__sql_rows *row;
-    int rc = jobq__mysql_check_duplicate_id(store, item);
+    int rc = jobq__mysql_reject_or_free_id(store, item);
 
     if (rc != 0 || !item->unique.p)
         return rc;
@@ -223,7 +230,8 @@ static int find_conflict(mysql_store *store, jobq_push *item)
     return rc;
 }
 
-/* Retries, because the conflicting job can be deleted before it is looked up. */
+/* Inserts one item, or sets its result to the kind of conflict. It retries because the conflicting
+ * job can be deleted before it is looked up. */
 static int push_one(mysql_store *store, jobq_push *item)
 {
     for (int attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS; attempt++) {
@@ -256,14 +264,15 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
     return rc;
 }
 
-/* Retries, because the key's owner can change between the lookup and the INSERT. */
+/* Replaces the job that owns the item's unique key, or inserts the item if the key is free. It
+ * retries because the owner can change between the lookup and the INSERT. */
 static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity)
 {
     int rc = JOBQ_EEXISTS;
 
     for (int attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS && rc == JOBQ_EEXISTS; attempt++) {
         const bool id_may_exist = attempt > 0 || !item->fresh_id;
-        int has_result = id_may_exist ? jobq__mysql_check_duplicate_id(store, item) : 0;
+        int has_result = id_may_exist ? jobq__mysql_reject_or_free_id(store, item) : 0;
 
         if (has_result == 0)
             has_result = jobq__mysql_replace(store, item, has_capacity);
@@ -293,7 +302,7 @@ static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, j
         return push_replacing(store, item, has_capacity);
     if (has_capacity && !batch->check_keys_first)
         return push_one(store, item);
-    item->result = JOBQ_EFULL;
+    item->result = JOBQ_EFULL; /* unless a conflict or the INSERT overwrites it */
     rc = find_conflict(store, item);
     return rc == 0 && has_capacity ? push_one(store, item) : rc;
 }
@@ -362,9 +371,10 @@ static int store_batch(mysql_store *store, const mysql_push_batch *batch)
     return rc < 0 ? rc : 0;
 }
 
+/* Reads the queue's quota into the batch, unless it has no capacity or was read already. */
 static int add_quota(mysql_store *store, mysql_push_batch *batch, jobq_slice queue)
 {
-    if (!jobq__mysql_is_limited(store, queue) || find_quota(batch, queue))
+    if (!jobq__mysql_has_capacity_limit(store, queue) || find_quota(batch, queue))
         return 0;
     if (!batch->quotas)
         batch->quotas = jobq__alloc(batch->count * sizeof(*batch->quotas));
@@ -388,11 +398,14 @@ int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
         has_group |= item->group.p != NULL;
         rc = add_quota(store, batch, item->queue);
     }
+    /* A transaction is needed if there may be several writes: more jobs, the queue's size estimate,
+     * or a journal entry. */
     if (rc == 0 && (batch->count > 1 || batch->quota_count > 0 || has_group))
         rc = jobq__mysql_begin(store);
     return rc ? rc : store_batch(store, batch);
 }
 
+/* Stores the internal jobs that run the `failed` callbacks of dead jobs. No capacity applies. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count)
 {
     const mysql_push_batch batch = {.items = hooks, .count = count, .fail_if_oversized = true};
@@ -403,6 +416,8 @@ int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t 
     return rc;
 }
 
+/* Cleans up after a push operation that returned `rc`: refreshes the size estimates that need it
+ * (capacity.c), and frees the quotas. */
 void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc)
 {
     for (size_t i = 0; i < batch->quota_count && rc == 0; i++)

@@ -7,6 +7,9 @@
  *
  * `seq` is a job's primary key, and `rank` encodes its priority. A random nonce identifies each
  * reservation.
+ *
+ * The request (jobq_exchange) has three limits: `want` jobs, want_rescued rescued jobs among them,
+ * and want_bytes of bodies unless that is 0.
  */
 #include <jobqueue/sys/array.h>
 
@@ -30,7 +33,8 @@ typedef struct {
 
 /* ---- reading a job --------------------------------------------------------------------------- */
 
-/* The base is positive and has 62 bits, so adding a seq to it cannot overflow. */
+/* Each job's nonce is nonce_base plus its seq, so that one UPDATE can give all jobs different
+ * nonces. The base is positive and has 62 bits, so adding a seq to it cannot overflow. */
 reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status)
 {
     return (reservation){
@@ -63,11 +67,13 @@ int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *ro
     job->tracked = row->integer(row, JOB_TRACKED);
     job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
+    /* Attachments hold the progress saved by earlier deliveries, which the fence counts. The flag
+     * is therefore not reported on the first delivery. */
     job->has_attachments = job->fence > 0 && row->integer(row, JOB_HAS_ATTACHMENTS);
-    /* The row was read before the UPDATE that increments the delivery count and the fence (a
-     * delivery number that is never reset). */
+    /* The row was read before the UPDATE that increments these two counters. */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
+    /* The token also notes whether the job's outcome must be reported to a limit or workflow. */
     job->token = jobq__sql_token(seq, reserved->nonce_base + seq, job->group.p || job->journaled);
     reserved->count++;
     reserved->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
@@ -77,6 +83,7 @@ int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *ro
 
 /* ---- scanning a queue ------------------------------------------------------------------------ */
 
+/* Locks up to `limit` jobs, and positions the cursor on the first. */
 static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_slice queue,
                      size_t limit)
 {
@@ -105,7 +112,7 @@ static bool wants_more(const reservation *reserved)
                                                 reserved->bytes < exchange->want_bytes);
 }
 
-/* Merges the two scans in delivery order. */
+/* Chooses jobs from the two scans in delivery order, and adds them to the exchange's output. */
 static int merge_scans(reservation *reserved, chosen_jobs *chosen, jobq_slice queue,
                        job_scan *ready, job_scan *rescued)
 {
@@ -148,7 +155,8 @@ static int choose_from_queue(mysql_store *store, reservation *reserved, chosen_j
     return rc ? rc : merge_scans(reserved, chosen, queue, &ready, &rescued);
 }
 
-/* With more than two queues, one query first finds those that have jobs. */
+/* Chooses jobs from the queues in the given order. With more than two queues, one query first finds
+ * those that have jobs. */
 static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *chosen)
 {
     const jobq_exchange *exchange = reserved->exchange;
@@ -173,6 +181,7 @@ static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *c
 
 /* ---- reserving the chosen jobs --------------------------------------------------------------- */
 
+/* Fetches the bodies of the first BODIES_PER_QUERY jobs, or of all if there are fewer. */
 static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jobq_batch *out)
 {
     enum { SEQ, BODY };
@@ -191,6 +200,8 @@ static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jo
     return rc;
 }
 
+/* Assigns the chosen jobs to the worker, after creating its record or restarting its lease if
+ * needed. */
 static int mark_reserved(mysql_store *store, const reservation *reserved, const int64_t *seqs)
 {
     int rc = jobq__mysql_ensure_worker(store, reserved->exchange->worker,

@@ -76,26 +76,29 @@ int jobq__mysql_read_server_info(mysql_store *store)
     store->session = info[SESSION];
     store->server_id = info[SERVER_ID];
     store->schema = (jobq__schema){info[VERSION], info[COMPATIBLE_VERSION]};
-    store->has_read_schema = true;
+    store->schema_is_cached = true;
     return 0;
 }
 
+/* Fails unless the schema is usable. An unusable version is not cached, because another process may
+ * migrate before the next call. */
 int jobq__mysql_check_schema(mysql_store *store)
 {
-    int rc = store->has_read_schema ? 0 : jobq__mysql_read_server_info(store);
+    int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);
 
     rc = rc ? rc : jobq__schema_require(store->schema, "mysql", NULL);
-    store->has_read_schema = rc >= 0; /* another process may migrate before the next call */
+    store->schema_is_cached = rc >= 0;
     return rc < 0 ? rc : 0;
 }
 
-/* Returns the result of jobq__schema_classify. */
-static int get_state(mysql_store *store)
+/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER or an error. As above,
+ * only a usable version stays cached. */
+static int classify_schema(mysql_store *store)
 {
-    int rc = store->has_read_schema ? 0 : jobq__mysql_read_server_info(store);
+    int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);
 
     rc = rc ? rc : jobq__schema_classify(store->schema, "mysql", NULL);
-    store->has_read_schema = rc > JOBQ__SCHEMA_OUTDATED;
+    store->schema_is_cached = rc == JOBQ__SCHEMA_CURRENT || rc == JOBQ__SCHEMA_NEWER;
     return rc;
 }
 
@@ -121,7 +124,8 @@ int jobq__mysql_has_procedures(mysql_store *store)
 
 /* ---- optional objects ------------------------------------------------------------------------ */
 
-/* The store works without the view and the routines, so a missing privilege is not an error. */
+/* The store works without the view and the routines, so a missing privilege is not an error.
+ * Neither is a routine that exists already. */
 static int execute_if_permitted(mysql_store *store, const char *sql)
 {
     const int rc = jobq__mysql_query(store, sql);
@@ -149,8 +153,9 @@ static int create_routines(mysql_store *store)
     return rc;
 }
 
-/* A view that the user cannot inspect would make that user's dumps of the database fail, so the
- * view is only kept if the user has the SHOW VIEW privilege. */
+/* Creates the view for ad hoc queries, unless it exists. A view that the user cannot inspect would
+ * make that user's dumps of the database fail, so the view is only kept if the user has the SHOW
+ * VIEW privilege. */
 static int create_view(mysql_store *store)
 {
     int rc = table_exists(store, "jobqueue_jobs");
@@ -240,8 +245,8 @@ static int change_schema(mysql_store *store, int (*change)(mysql_store *))
     if (locked != 1)
         return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
                                       "mysql: timed out waiting for another process's migration");
-    store->has_read_schema = false;
-    rc = get_state(store);
+    store->schema_is_cached = false;
+    rc = classify_schema(store);
     if (rc >= 0)
         rc = rc == JOBQ__SCHEMA_NEWER ? 0 : change(store);
     jobq__error_save(&saved);
@@ -259,7 +264,7 @@ int jobq__mysql_create_routines(mysql_store *store)
 
 static int migrate(mysql_store *store, void *unused)
 {
-    const int state = get_state(store);
+    const int state = classify_schema(store);
 
     (void)unused;
     if (state < 0)

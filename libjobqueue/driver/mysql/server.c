@@ -15,7 +15,8 @@
 #include "driver/mysql/sql/queries/schema.sql.inc"
 #include "util/clock.h"
 
-/* Some servers put an old version in front for old clients: "5.5.5-10.11.6-MariaDB". */
+/* Requires MariaDB 10.6 or MySQL 8. Some servers put an old version in front for old clients:
+ * "5.5.5-10.11.6-MariaDB". */
 int jobq__mysql_check_server_version(const char *version)
 {
     const bool is_mariadb = strstr(version, "MariaDB") != NULL;
@@ -64,9 +65,11 @@ int jobq__mysql_load_server_start(mysql_store *store)
     return 0;
 }
 
+/* The start time is derived from an uptime in whole seconds, so two readings can differ
+ * slightly. */
 enum { START_TOLERANCE_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 
-void jobq__mysql_abandon_session(mysql_store *store)
+void jobq__mysql_remember_broken_session(mysql_store *store)
 {
     /* Records the session of a broken connection, whose statement may still be executing, so that
      * the next connection can kill it. That connection uses server_id and server_start_ms to check
@@ -80,7 +83,8 @@ void jobq__mysql_abandon_session(mysql_store *store)
     store->session = 0;
 }
 
-/* Best effort: KILL may be denied, and a proxy may use different session ids. */
+/* Kills the session and waits for it to end. Only a broken connection is an error, because KILL may
+ * be denied, and a proxy may use different session ids. */
 static int kill_session(mysql_store *store, int64_t session)
 {
     const int64_t deadline_us = jobq__clock_mono_us() + KILL_TIMEOUT_US;

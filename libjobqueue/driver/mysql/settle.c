@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies settlements, the outcomes that a worker reports for its reserved jobs, in the transaction
- * of exchange.c. Every change checks the worker and the lease token, which identifies one
- * reservation by the job's primary key (seq) and a random number (nonce). There are two passes:
+ * Applies settlements in the transaction of exchange.c. A settlement is what a worker reports about
+ * a job that it has reserved (JOBQ_OP_*):
+ * - DONE, RETRY or DEAD: the outcome of a run.
+ * - REQUEUE or BLOCK: the job goes back to the queue, or goes to wait for a limit.
+ * - STARTED, PROGRESS or FREE_KEY (release the unique key): the job stays reserved.
  *
- * 1. settle_in_bulk() deletes plainly completed jobs with one statement, and requeues unstarted
- *    jobs with another, without reading them first.
+ * Every change checks the worker and the lease token, which identifies one reservation by the job's
+ * primary key (seq) and a random number (nonce). There are two passes:
+ *
+ * 1. settle_in_bulk() handles the simplest settlements (is_plain) without reading the jobs. It
+ *    deletes completed jobs with one statement, and requeues jobs with another.
  * 2. settle_one_by_one() locks and reads the other jobs, and checks each token. Adjacent
  *    settlements of the same kind still share one statement.
  *
- * The first pass skips a job whose reservation is lost, that has attachments (stored steps), or
- * whose unique key another job waits for. It then returns SETTLE_MISMATCH, and the caller rolls
- * back and sends all jobs through the second pass.
+ * The first pass skips a job whose reservation is lost, that has attachments (saved progress and
+ * signals), or whose unique key another job waits for. It then returns SETTLE_MISMATCH, and the
+ * caller rolls back and sends all jobs through the second pass.
+ *
+ * Limits, batches and chains learn of the changes from the journal, the table of job events.
  */
 #include <stdlib.h>
 
@@ -20,33 +27,36 @@
 #include "driver/mysql/sql/queries/settle.sql.inc"
 
 enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
-/* For each job, the server searches the statement's lists from their start. */
+/* The most jobs in a statement that has a list of values for each column. The server searches those
+ * lists once for each job, so the cost grows quadratically. */
 enum { MAX_JOBS_WITH_DATA = 64 };
 
 typedef struct {
     int64_t seq, nonce; /* the nonce is 0 once the job is settled */
-    /* Only for locked rows. `key` is set only if the job has a successor (a job that waits for its
-     * unique key). */
+    /* Only the second pass reads the remaining fields. */
     int64_t worker;
+    /* `key` is the unique key, but only if another job (the successor) waits for it. */
     jobq_slice history, key;
-    bool is_cancelled, has_attachments, is_awaiting;
+    bool is_cancelled, has_attachments;
+    bool is_awaiting; /* the job waits for a signal or child job that has not reported yet */
     mysql_journal_job journal;
-} delivery;
+} reserved_job;
 
 /* The working state of one batch. Each array has exchange->settle_count elements. */
 typedef struct {
     jobq_exchange *exchange;
     int64_t worker;
-    delivery *deliveries; /* sorted by seq */
+    reserved_job *jobs; /* sorted by seq */
     size_t count;
-    int64_t *seqs, *nonces;
-    jobq_push *hooks; /* the failure hooks of the settlements so far */
+    int64_t *seqs, *nonces; /* the arguments of the statement being built */
+    jobq_push *hooks;       /* the jobs to push that run `failed` callbacks */
     size_t hook_count;
-    /* A statement that is yet to be executed for the first `count` elements of `seqs`. */
+    /* The statement that adjacent settlements share. It is yet to be executed, for the first
+     * shared.count elements of `seqs`. */
     struct {
         const jobq_settlement *last; /* has the values that are the same for all jobs */
         size_t count;
-        /* Only if has_data(last). */
+        /* Only if has_per_job_data(last). */
         jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
         jobq_slice histories[MAX_JOBS_WITH_DATA];
         int64_t delays[MAX_JOBS_WITH_DATA];
@@ -55,7 +65,7 @@ typedef struct {
 
 static int compare_seqs(const void *a, const void *b)
 {
-    const delivery *left = a, *right = b;
+    const reserved_job *left = a, *right = b;
 
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
@@ -72,8 +82,8 @@ static bool is_plain(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_REQUEUE && !settlement->error.p && !settlement->history.p;
 }
 
-/* Returns the end of the consecutive range that starts at `first`. A repeated seq starts a new
- * range. */
+/* Returns the index after the run of consecutive seqs and nonces that starts at `first`. Jobs that
+ * were reserved together have the nonce base + seq, so one condition can check a whole run. */
 static size_t range_end(const settle_batch *batch, size_t first)
 {
     size_t end = first + 1;
@@ -125,18 +135,19 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
         if (settlement->op != op || !is_plain(settlement))
             continue;
         settlement->result = 0;
-        batch->deliveries[batch->count++] =
-            (delivery){.seq = jobq__sql_token_seq(settlement->token),
-                       .nonce = jobq__sql_token_nonce(settlement->token)};
+        batch->jobs[batch->count++] =
+            (reserved_job){.seq = jobq__sql_token_seq(settlement->token),
+                           .nonce = jobq__sql_token_nonce(settlement->token)};
     }
     if (batch->count == 0)
         return 0;
-    qsort(batch->deliveries, batch->count, sizeof(delivery), compare_seqs);
+    qsort(batch->jobs, batch->count, sizeof(reserved_job), compare_seqs);
     for (size_t i = 0; i < batch->count; i++) {
-        batch->seqs[i] = batch->deliveries[i].seq;
-        batch->nonces[i] = batch->deliveries[i].nonce;
+        batch->seqs[i] = batch->jobs[i].seq;
+        batch->nonces[i] = batch->jobs[i].nonce;
     }
-    if (store->no_wait && !store->supports_compound) /* MySQL; see exchange.c */
+    /* Unlike MariaDB, MySQL has no lock timeout of 0, and needs statements with NOWAIT instead. */
+    if (store->no_wait && !store->supports_compound)
         sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST_NOWAIT : SQL_REQUEUE_LIST_NOWAIT;
     else if (op == JOBQ_OP_DONE && has_few_ranges(batch))
         return complete_ranges(store, batch);
@@ -149,7 +160,7 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
 /* ---- one by one ------------------------------------------------------------------------------ */
 
 /* Locks the rows of all settlements, or of those that are not plain, and reads them into
- * batch->deliveries. */
+ * batch->jobs. */
 static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
 {
     enum {
@@ -176,7 +187,7 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(batch->seqs, count)),
                             &rows);
     while (rc == 0 && rows->next(rows)) {
-        delivery *job = &batch->deliveries[batch->count++];
+        reserved_job *job = &batch->jobs[batch->count++];
 
         job->seq = rows->integer(rows, SEQ);
         job->worker = rows->integer(rows, WORKER);
@@ -192,9 +203,10 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     return rc;
 }
 
-/* There is no delay if the awaited attachment was written before the settlement. A job with a
- * cancel request has none either, so that it is cancelled promptly. */
-static int64_t retry_delay(const jobq_settlement *settlement, const delivery *job)
+/* Returns the delay of a RETRY. With settlement->awaits, the delay is the timeout of a wait, and is
+ * dropped if the awaited event has happened already. A job with a cancel request has no delay
+ * either, so that it is cancelled promptly. */
+static int64_t retry_delay(const jobq_settlement *settlement, const reserved_job *job)
 {
     const bool wait_has_ended = settlement->awaits && !job->is_awaiting;
 
@@ -202,7 +214,7 @@ static int64_t retry_delay(const jobq_settlement *settlement, const delivery *jo
 }
 
 /* Whether the settlement's statement stores values that differ from job to job. */
-static bool has_data(const jobq_settlement *settlement)
+static bool has_per_job_data(const jobq_settlement *settlement)
 {
     if (settlement->op == JOBQ_OP_DONE)
         return settlement->keep_ms > 0;
@@ -229,7 +241,7 @@ static int execute_shared(mysql_store *store, const settle_batch *batch)
 {
     const jobq_settlement *settlement = batch->shared.last;
     const jobq_counters *counters = &settlement->counters;
-    const size_t count = batch->shared.count, data_count = has_data(settlement) ? count : 0;
+    const size_t count = batch->shared.count, data_count = has_per_job_data(settlement) ? count : 0;
     const mysql_call call = {
         .sql = shared_statement(settlement),
         .args =
@@ -259,12 +271,13 @@ static int flush_shared_statement(mysql_store *store, settle_batch *batch)
     return rc;
 }
 
-/* Compares the values that a statement has only once. */
+/* Whether two settlements use the same SQL, and agree in the parameters that apply to all its
+ * jobs. */
 static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
 {
     if (shared_statement(a) != shared_statement(b))
         return false;
-    if (!has_data(a))
+    if (!has_per_job_data(a))
         return a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group);
     return a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
            a->reason == b->reason && a->awaits == b->awaits &&
@@ -275,7 +288,7 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
  * which keeps the changes of one job in order. A job with much data gets a statement of its own,
  * so that no statement exceeds max_allowed_packet. */
 static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
-                                   const jobq_settlement *settlement, const delivery *job)
+                                   const jobq_settlement *settlement, const reserved_job *job)
 {
     jobq_slice history = job->history;
     int rc = jobq__mysql_append_history(store, &history, settlement->history);
@@ -290,7 +303,7 @@ static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
     index = batch->shared.count++;
     batch->shared.last = settlement;
     batch->seqs[index] = job->seq;
-    if (!has_data(settlement))
+    if (!has_per_job_data(settlement))
         return 0;
     batch->shared.results[index] = settlement->stored_result;
     batch->shared.errors[index] = settlement->error;
@@ -308,7 +321,8 @@ static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
 }
 
 /* Stores the new payload and options that a framework gives to a retry. */
-static int revise(mysql_store *store, const jobq_settlement *settlement, const delivery *job)
+static int replace_payload(mysql_store *store, const jobq_settlement *settlement,
+                           const reserved_job *job)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
 
@@ -320,8 +334,9 @@ static int revise(mysql_store *store, const jobq_settlement *settlement, const d
              int_arg(jobq__sql_rank(settlement->priority)), bytes_arg(settlement->group)));
 }
 
-static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *settlement,
-                 const delivery *job)
+/* Changes the job's row, either at once or by adding it to the shared statement. */
+static int write_settlement(mysql_store *store, settle_batch *batch,
+                            const jobq_settlement *settlement, const reserved_job *job)
 {
     const bool keeps_only_id =
         settlement->op == JOBQ_OP_DONE && settlement->keep_ms > 0 && settlement->keep_tombstone;
@@ -337,17 +352,19 @@ static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement 
         return jobq__mysql_run(store, sql,
                                ARGS(int_arg(job->seq), bytes_arg(settlement->stored_result)));
     }
-    rc = settlement->body.p ? revise(store, settlement, job) : 0;
+    rc = settlement->body.p ? replace_payload(store, settlement, job) : 0;
     rc = rc ? rc : add_to_shared_statement(store, batch, settlement, job);
     if (rc == 0 && keeps_only_id && job->has_attachments)
         rc = jobq__mysql_delete_attachments(store, job->seq);
     return rc;
 }
 
-/* Tells the limits and flows, through the journal (journal.c), what the queries in settle.sql do to
- * the job. Its admission flags say how it counts against the limits of its group. */
+/* Reports in the journal what the queries in settle.sql do to the job. Its admission flags say how
+ * it counts against the limits of its group. They are cleared when the job ends or must wait for
+ * the limits again. During a retry's delay only ORDERED remains, which keeps the job's turn in a
+ * strictly ordered group. */
 static void journal_settlement(mysql_store *store, const jobq_settlement *settlement,
-                               delivery *settled)
+                               reserved_job *settled)
 {
     mysql_journal_job *job = &settled->journal;
     jobq_journal_entry change = {.new_admission = job->admission};
@@ -379,8 +396,9 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *settle
 }
 
 /* Passes the job's unique key to its successor, if the settlement releases the key. */
-static int release_key(mysql_store *store, settle_batch *batch, const jobq_settlement *settlement,
-                       delivery *job, int64_t *next_due)
+static int pass_key_to_successor(mysql_store *store, settle_batch *batch,
+                                 const jobq_settlement *settlement, reserved_job *job,
+                                 int64_t *next_due)
 {
     const jobq_slice key = job->key;
     const bool no_wait = store->no_wait;
@@ -391,19 +409,27 @@ static int release_key(mysql_store *store, settle_batch *batch, const jobq_settl
         return 0;
     job->key.p = NULL;
     rc = flush_shared_statement(store, batch); /* the owner must be gone first */
-    /* Only the library's own short transactions lock a successor. Continuous replacing pushes
-     * never leave it unlocked, so the settlement must wait for its turn. */
+    /* This waits for the successor's lock even with no_wait. Only the library's own brief
+     * transactions take that lock, but under a steady stream of replacing pushes it is never
+     * free. */
     store->no_wait = false;
     rc = rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
     store->no_wait = no_wait;
     return rc;
 }
 
+static bool keeps_reservation(const jobq_settlement *settlement)
+{
+    return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS ||
+           settlement->op == JOBQ_OP_STARTED;
+}
+
+/* Applies a settlement, or sets its result to JOBQ_ELEASE if the worker no longer has the job. */
 static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *settlement,
                       int64_t *next_due)
 {
-    delivery *job = bsearch(&(delivery){.seq = jobq__sql_token_seq(settlement->token)},
-                            batch->deliveries, batch->count, sizeof(delivery), compare_seqs);
+    reserved_job *job = bsearch(&(reserved_job){.seq = jobq__sql_token_seq(settlement->token)},
+                                batch->jobs, batch->count, sizeof(reserved_job), compare_seqs);
     int64_t max_bytes;
     int rc;
 
@@ -417,10 +443,9 @@ static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *
         return fail_too_large("result", settlement->stored_result.n, max_bytes);
     settlement->result = 0;
     journal_settlement(store, settlement, job);
-    rc = apply(store, batch, settlement, job);
-    rc = rc ? rc : release_key(store, batch, settlement, job, next_due);
-    if (settlement->op != JOBQ_OP_FREE_KEY && settlement->op != JOBQ_OP_PROGRESS &&
-        settlement->op != JOBQ_OP_STARTED)
+    rc = write_settlement(store, batch, settlement, job);
+    rc = rc ? rc : pass_key_to_successor(store, batch, settlement, job, next_due);
+    if (!keeps_reservation(settlement))
         job->nonce = 0;
     if (settlement->failure_hook)
         batch->hooks[batch->hook_count++] = *settlement->failure_hook;
@@ -463,11 +488,11 @@ int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status
 
     if (exchange->settle_count == 0)
         return 0;
-    batch.deliveries = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(delivery));
+    batch.jobs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(reserved_job));
     batch.seqs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
     batch.nonces = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
     batch.hooks = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(jobq_push));
-    if (!batch.deliveries || !batch.seqs || !batch.nonces || !batch.hooks)
+    if (!batch.jobs || !batch.seqs || !batch.nonces || !batch.hooks)
         return jobq__error_nomem();
     if (!one_by_one) {
         rc = settle_in_bulk(store, &batch, JOBQ_OP_DONE);

@@ -37,10 +37,14 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
                                      &(count_call){queue, counts_out});
 }
 
+/* Counts one page of a queue's unfinished jobs, so that no query takes long on a large queue.
+ * page->part selects the state, and lane, rank, time and seq are the cursor into its index.
+ * JOBQ_BACKLOG_OTHER counts the few jobs in all other states at once, and ignores both. */
 static int count_backlog(mysql_store *store, void *context)
 {
-    static const int states[JOBQ_BACKLOG_PARTS] = {SQL_STATE_READY, SQL_STATE_DELAYED,
-                                                   SQL_STATE_BLOCKED};
+    static const int states[JOBQ_BACKLOG_PARTS] = {[JOBQ_BACKLOG_READY] = SQL_STATE_READY,
+                                                   [JOBQ_BACKLOG_DELAYED] = SQL_STATE_DELAYED,
+                                                   [JOBQ_BACKLOG_BLOCKED] = SQL_STATE_BLOCKED};
     jobq_backlog_page *page = context;
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(
@@ -57,6 +61,7 @@ int jobq__mysql_count_backlog(void *handle, jobq_backlog_page *page)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, count_backlog, page);
 }
 
+/* Lists the queues in order, by fetching the names after the last one until there are no more. */
 int jobq__mysql_queues(void *handle, jobq_batch *out)
 {
     for (jobq_slice previous = {"", 0};; previous = out->last->queue) {
@@ -70,6 +75,8 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
     }
 }
 
+/* Lists the queues in which an application's transaction has left a push or signal that a worker
+ * has yet to carry out. */
 int jobq__mysql_deferred_queues(void *handle, jobq_batch *out)
 {
     return jobq__mysql_run_query_operation(handle, SQL_DEFERRED_QUEUES, NULL,

@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads, in one query, what is needed before acknowledging and reserving jobs or running
- * maintenance: the time, the worker's record, the next due time and whether jobs are ready. It also
- * reads the control version, a counter of pauses, restarts and cancel requests, and whether the
- * coordinator of each queue has work to do (doc/internals/coordination.md).
+ * Reads the store's status (mysql_status) in one query: the time, the worker's record, the next due
+ * time, whether jobs are ready, and the control version, a counter of pauses, restarts and cancel
+ * requests. Maintenance needs it, and so does the exchange, the call that acknowledges and reserves
+ * jobs.
+ *
+ * On request, the query also returns a row for each queue (exchange->status). It says when a worker
+ * must next run the queue's coordinator, the code that applies limits, fires schedules and advances
+ * workflows.
+ *
+ * A read-only server returns SQL_CONTROL_READ_ONLY as its control version, so that idle workers
+ * notice a failover too.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
-/* For example, the queues a and bc become ["61","6263"]. */
+/* Formats names as a JSON array of hexadecimal strings, so that one parameter can hold any number
+ * of them. For example, the queues a and bc become ["61","6263"]. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out)
 {
@@ -47,6 +55,8 @@ int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *excha
     return jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, list_out);
 }
 
+/* Fills in one element of exchange->status from the columns that start at `first`. NUMBER is the
+ * queue's position in the list, counted from 1. */
 static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *exchange,
                               int64_t now_ms)
 {
@@ -60,10 +70,13 @@ static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_e
                             .flags = (uint8_t)row->integer(row, first + FLAGS),
                             .due_at_ms = row->integer(row, first + WAKE_AT),
                             .claimed_until_ms = row->integer(row, first + CLAIMED_UNTIL)};
+    /* The coordinator is due at once if it has unprocessed job events. */
     if (row->integer(row, first + HAS_JOURNAL))
         mark_due(&exchange->status[index], now_ms);
 }
 
+/* Reads a result that is at its first row, from the column `first` on. Every row repeats the
+ * store's status. The column ANY_READY is valid only with ready_checked. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out)
 {
@@ -89,6 +102,7 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
                           .ready_checked = ready_checked,
                           .next_lease_expiry = rows->integer(rows, first + NEXT_LEASE_EXPIRY),
                           .control_version = rows->integer(rows, first + CONTROL_VERSION)};
+    /* Maintenance is due when the next delay, or the retention of a done or dead job, ends. */
     for (int column = first + NEXT_DELAYED; column <= first + NEXT_DEAD; column++)
         if (!jobq__mysql_is_null(rows, column))
             jobq__keep_earliest(&out->next_due, rows->integer(rows, column));
@@ -124,6 +138,8 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, b
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }
 
+/* A cheaper query for idle workers: whether the queues have ready jobs or their coordinator must
+ * run, and how soon the next delayed job is due (-1 if there is none). */
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out)
 {

@@ -14,9 +14,10 @@
 #include "driver/mysql/sql/queries/schema.sql.inc"
 #include "driver/output.h"
 
-/* Creates missing procedures if allowed, because the privilege may have been granted after the
- * migration. */
-static int find_routines(mysql_store *store, void *unused)
+/* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With
+ * automatic migration it first creates missing ones, because the privilege may have been granted
+ * after the tables were created. */
+static int ensure_routines(mysql_store *store, void *unused)
 {
     int64_t function_usable = 0;
     int found = jobq__mysql_has_procedures(store), rc;
@@ -65,6 +66,9 @@ static int build_statement(const mysql_store *store, jobq_tx_params *params, con
     return rc;
 }
 
+/* The values are the parameters of sql/routines/store_job.sql, and then the id of the database that
+ * the connection must lead to. A deferred push stores a message in place of the job, from which a
+ * worker pushes the job after the commit. */
 static int build_push(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
@@ -109,12 +113,14 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
+/* Builds the statement for whichever of params->sql, params->push and params->done is set. If the
+ * caller passes an earlier result of identify() in params->database, no connection is made. */
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
 
     if (!store->has_routines && !params->database) {
-        const int rc = jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, find_routines, NULL);
+        const int rc = jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, ensure_routines, NULL);
 
         if (rc < 0)
             return rc;
@@ -128,7 +134,7 @@ static int read_database(mysql_store *store, void *database)
 {
     enum { ID, VERSION, NAME, COLUMNS };
     int64_t row[COLUMNS] = {0};
-    int rc = find_routines(store, NULL);
+    int rc = ensure_routines(store, NULL);
 
     rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, COLUMNS);
     if (rc == 0)
@@ -137,6 +143,7 @@ static int read_database(mysql_store *store, void *database)
     return rc;
 }
 
+/* Reads the database's id and schema version, and whether pushes can use the function. */
 static int identify(void *store, jobq_database *database)
 {
     return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, read_database, database);

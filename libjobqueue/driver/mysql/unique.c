@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace the owner of a unique key. If the owner is still waiting, it is overwritten.
- * If it is reserved or has attachments, the new job becomes its successor and receives the key when
- * the owner releases it. The owner's has_successor column tells the transaction that acknowledges
- * it to pass the key on. The owner's row is always locked before the successor's.
+ * Pushes that replace the job that owns a unique key, as debouncing does. If the owner is still
+ * waiting, it is overwritten. If it is reserved or has attachments (saved progress or signals), the
+ * new job becomes its successor and receives the key when the owner releases it. Further pushes
+ * overwrite the successor.
  *
- * Attachments hold a job's steps and signals. Changes to a job that has a group must also be
- * written to the journal (journal.c), from which the group's limits learn of them.
+ * The owner's has_successor column tells the transaction that ends it to pass the key on. The
+ * owner's row is always locked before the successor's.
+ *
+ * A job that has a group is subject to that group's limits. Changes to it must also be written to
+ * the journal, the table of job events that the limits read (journal.c).
  */
 #include <time.h>
 
@@ -19,14 +22,15 @@
 enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
 
 typedef struct {
-    int64_t seq; /* 0 = no such job */
-    int64_t state, ready_for_ms;
+    int64_t seq;   /* primary key; 0 = no such job */
+    int64_t state; /* SQL_FIRST_WORKER or higher if the job is reserved */
+    int64_t ready_for_ms;
     bool has_group, has_attachments;
     char id[JOBQ_ID_SIZE];
 } keyed_job;
 
-/* Reads without locking, because locks taken through the index on the unique key would break the
- * lock order (the owner's row before the successor's). */
+/* Looks up the owner and the successor of the item's key. It locks nothing, because locks taken
+ * through the index on the unique key would break the lock order. */
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
@@ -66,8 +70,9 @@ static void yield_to_workers(const mysql_store *store, const keyed_job *job)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
 }
 
-/* Executes the replacement of a job that has or gets a group, and reports it in the journal.
- * Returns like overwrite(). */
+/* Executes the replacement of a job that has or gets a group. Reports that the job no longer counts
+ * against its old limits, and whether it now waits for new ones. Returns 1, 0 if no row matched, or
+ * an error. */
 static int update_with_journal(mysql_store *store, int64_t seq, const char *sql,
                                const mysql_arg *args)
 {
@@ -93,13 +98,14 @@ static int update_without_journal(mysql_store *store, const char *sql, const mys
 {
     int rc;
 
-    store->in_doubt = !store->in_transaction;
+    store->in_doubt = !store->in_transaction; /* a lost reply may hide an autocommit */
     rc = jobq__mysql_run(store, sql, args);
     store->in_doubt = false;
     return rc < 0 ? rc : store->matched_rows > 0;
 }
 
-/* Returns 1 if the job was replaced, 0 if its state has changed since the lookup, or an error. */
+/* Gives `job` the item's payload and options, and deletes its attachments. Returns 1 if the job was
+ * replaced, 0 if its state has changed since the lookup, or an error. */
 static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
 {
     const bool uses_journal = job->has_group || item->group.p;
@@ -127,7 +133,8 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     return 1;
 }
 
-/* Returns 1 if the item has its result, 0 to repeat the lookup, or an error. */
+/* Stores the item as a new job that waits for the key. Returns 1 if item->result is final, 0 if a
+ * concurrent change requires another lookup, or an error. */
 static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_capacity)
 {
     mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};
@@ -148,7 +155,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
     jobq__mysql_job_args(store, item, args);
     rc = jobq__mysql_run(store, SQL_INSERT_SUCCESSOR, args);
     if (rc == JOBQ_EEXISTS) /* a concurrent push stored the same id, or another successor */
-        return jobq__mysql_check_duplicate_id(store, item);
+        return jobq__mysql_reject_or_free_id(store, item);
     if (rc < 0)
         return jobq__mysql_handle_insert_error(store, rc);
     rc = jobq__mysql_run(store, SQL_KEY_OWNER_FLAG_SUCCESSOR, owner);
@@ -160,6 +167,8 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
     return 1;
 }
 
+/* Returns 1 after setting item->result, 0 if the key is free and the caller must insert the job, or
+ * an error. The lookup is repeated if the jobs change before they are written. */
 int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
 {
     int rc = 0;
@@ -196,6 +205,7 @@ static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
     return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
 }
 
+/* Gives a released key to its successor, if any, and lowers *next_due to that job's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due)
 {
     enum { SEQ, AVAILABLE_AT, ID };
@@ -213,7 +223,8 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
     return promote_successor(store, row->integer(row, SEQ), id);
 }
 
-/* JOBQ_EEXISTS means that a new job has taken the key in the meantime. */
+/* Promotes successors whose owner has vanished, for example by a manual DELETE. JOBQ_EEXISTS means
+ * that a new job has taken the key in the meantime. */
 static int pass_ownerless_keys(mysql_store *store, void *unused)
 {
     enum { QUEUE, KEY };

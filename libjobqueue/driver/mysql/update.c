@@ -10,8 +10,8 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-/* The columns of SQL_JOBS_TO_UPDATE_GET. The key is NULL unless the job has a successor (a job that
- * waits for that unique key). */
+/* The columns of SQL_JOBS_TO_UPDATE_GET. INDEX is the job's position in params->ids, and SEQ its
+ * primary key. KEY is its unique key if another job waits for that, and otherwise NULL. */
 enum { INDEX, RESULT, SEQ, STATE, KEEP_UNTIL, HAS_ATTACHMENTS, FENCE, KEY, JOURNAL_COLUMNS };
 
 /* The jobs that one statement deletes or wakes. */
@@ -19,19 +19,20 @@ typedef struct {
     int64_t seqs[MYSQL_MAX_BATCH];
     jobq_slice queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
     size_t count;
-    bool has_expiries;
+    bool has_expiries; /* some job has a scheduled deletion in jobqueue_expiry */
 } job_set;
 
 /* Returns the group with which a job was pushed, without the suffix that limits may have added. */
-static jobq_slice remove_suffix(jobq_slice lane)
+static jobq_slice original_group(jobq_slice stored)
 {
-    const char *separator = lane.p ? memchr(lane.p, JOBQ_LANE_SEPARATOR, lane.n) : NULL;
+    const char *separator = stored.p ? memchr(stored.p, JOBQ_LANE_SEPARATOR, stored.n) : NULL;
 
-    return separator ? jobq__slice(lane.p, (size_t)(separator - (const char *)lane.p)) : lane;
+    return separator ? jobq__slice(stored.p, (size_t)(separator - (const char *)stored.p)) : stored;
 }
 
-/* Each job needs its own statement, which may fail because of its unique key. With `fresh`, the job
- * also loses its attachments, so that its steps run again. */
+/* Retries the dead job in `row`. Each job needs its own UPDATE, which fails if its unique key is
+ * taken; *result_out then becomes JOBQ_EEXISTS. With `fresh`, the job loses its attachments (its
+ * saved progress), and so starts from the beginning. */
 static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, int *result_out)
 {
     const int64_t seq = row->integer(row, SEQ), keep_until = row->integer(row, KEEP_UNTIL);
@@ -47,7 +48,7 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     if (rc < 0)
         return rc;
     jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
-    job.group = remove_suffix(job.group);
+    job.group = original_group(job.group);
     jobq__mysql_journal_available(store, &job);
     if (keep_until)
         rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(int_arg(seq), int_arg(keep_until)));
@@ -77,7 +78,7 @@ static int add_to_set(mysql_store *store, const jobq__sql_rows *row, int action,
     return 0;
 }
 
-static int update_set(mysql_store *store, int action, const job_set *set)
+static int wake_or_delete(mysql_store *store, int action, const job_set *set)
 {
     const mysql_arg *seqs = ARGS(int_list_arg(set->seqs, set->count));
     int rc;
@@ -93,14 +94,16 @@ static int update_set(mysql_store *store, int action, const job_set *set)
 }
 
 /* Cancelled jobs count against their queue's capacity again when they are retried. */
-static int use_capacity(mysql_store *store, const jobq_update_params *params, mysql_arg seqs)
+static int count_retries_against_capacity(mysql_store *store, const jobq_update_params *params,
+                                          mysql_arg seqs)
 {
     if (params->action != JOBQ_UPDATE_RETRY || params->dry_run)
         return 0;
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
-/* The fence counts deliveries. A job that has run since the caller read it is not found. */
+/* Returns 0 if the action applies to the job, or else the reason why not. The fence counts a job's
+ * deliveries. If it has grown since the caller read it, the job is reported as not found. */
 static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
 {
     if (params->fences && row->integer(row, FENCE) > params->fences[i])
@@ -115,6 +118,8 @@ static int update_jobs(mysql_store *store, void *context)
     job_set set = {0};
     mysql_arg seqs;
     jobq__sql_rows *rows;
+    /* set.seqs first holds all unreserved jobs, as the argument of the queries below. The loop then
+     * refills it with those that the action applies to. */
     const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
                                                     set.seqs, params->count);
     int rc;
@@ -125,7 +130,7 @@ static int update_jobs(mysql_store *store, void *context)
         return found_count;
 
     seqs = int_list_arg(set.seqs, (size_t)found_count);
-    rc = use_capacity(store, params, seqs);
+    rc = count_retries_against_capacity(store, params, seqs);
     if (rc < 0)
         return rc;
     rc = jobq__mysql_select(
@@ -146,11 +151,11 @@ static int update_jobs(mysql_store *store, void *context)
         else
             rc = add_to_set(store, rows, params->action, &set);
     }
-    return rc < 0 || set.count == 0 ? rc : update_set(store, params->action, &set);
+    return rc < 0 || set.count == 0 ? rc : wake_or_delete(store, params->action, &set);
 }
 
-/* An action on a single job can also edit its payload. The edit comes second, because only the
- * retry finds out whether the unique key is free. */
+/* Applies the action, and then the new payload that an action on a single job can carry. The edit
+ * comes second because it must not happen if the action is refused. */
 static int update_and_edit(mysql_store *store, void *context)
 {
     enum { EDITED_SEQ, EDITED_HISTORY };

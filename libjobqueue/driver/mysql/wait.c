@@ -22,7 +22,7 @@ enum {
     CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
     EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
     RECENT_ACTIVITY_US = 100000,
-    POLL_AGAIN = 100 /* distinct from JOBQ_WAIT_* */
+    POLL_AGAIN = 100 /* a result of sleep_until_poll, distinct from JOBQ_WAIT_* */
 };
 
 typedef struct {
@@ -36,6 +36,8 @@ static bool has_queues(const jobq_wait *wait)
     return wait->queue_count > 0 || wait->watch;
 }
 
+/* Polls the queues of a watch. The first query names no queue, and only reads the control version
+ * and the next due time. The watch's own timer can make that time earlier. */
 static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 {
     int rc = jobq__mysql_poll_queues(store, NULL, 0, found);
@@ -49,6 +51,9 @@ static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
     return rc;
 }
 
+/* Sets state->result if the wait should end. JOBQ_WAIT_JOBS covers all kinds of work: a job is
+ * ready or due, limits, schedules or flows need processing (any_needs_round), or the particular job
+ * that the caller waits for has finished. */
 static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
@@ -56,16 +61,16 @@ static int poll_once(mysql_store *store, void *context)
     mysql_poll found = {0};
     int rc = wait->watch ? poll_watch(store, wait->watch, &found)
                          : jobq__mysql_poll_queues(store, wait->queues, wait->queue_count, &found);
-    bool has_jobs = found.any_ready || found.any_needs_round;
+    bool has_work = found.any_ready || found.any_needs_round;
 
-    if (rc == 0 && !has_jobs && wait->job.p) {
+    if (rc == 0 && !has_work && wait->job.p) {
         rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(wait->job)), NULL);
-        has_jobs = rc == 0; /* no row: the awaited job has finished */
+        has_work = rc == 0; /* no row: the awaited job has finished */
     }
     if (rc < 0)
         return rc;
     state->due_in_ms = has_queues(wait) ? found.due_in_ms : -1;
-    if (has_jobs || state->due_in_ms == 0)
+    if (has_work || state->due_in_ms == 0)
         state->result = JOBQ_WAIT_JOBS;
     else if (wait->control_version && found.control_version != *wait->control_version)
         state->result = JOBQ_WAIT_CONTROL;
@@ -75,7 +80,7 @@ static int poll_once(mysql_store *store, void *context)
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
 /* Whether a queue has limits, schedules or flows that a worker must process now. */
-static bool reported_pending_round(const jobq_exchange *exchange)
+static bool has_coordination_work(const jobq_exchange *exchange)
 {
     for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
         if (exchange->status[i].flags & JOBQ_QUEUE_HAS_RUNNABLE ||
@@ -91,18 +96,21 @@ static bool found_no_more_work(const jobq_exchange *exchange)
         exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
     return asked_for_jobs && exchange->exhausted && !exchange->skipped_locked &&
-           !maintenance_is_due && !reported_pending_round(exchange);
+           !maintenance_is_due && !has_coordination_work(exchange);
 }
 
-void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *exchange, int rc,
-                                 bool active)
+/* Remembers in store->found_empty whether an exchange that returned `rc` left no work. `active`
+ * says that it settled or reserved jobs. An idle check of the internal queues, which hold `failed`
+ * callbacks, says nothing about the worker's other queues and is ignored. */
+void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
+                                   bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
     if (rc == 0 && active)
         store->last_active_us = now_us;
     else if (rc == 0 && exchange->queue_count > 0 && jobq__queue_is_internal(exchange->queues[0]))
-        return; /* an exchange on internal queues does not invalidate the result */
+        return;
     store->found_empty.at_us = 0;
     if (rc < 0 || !found_no_more_work(exchange))
         return;
@@ -114,6 +122,7 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *exchan
     store->found_empty.control_version = exchange->control_version;
 }
 
+/* Whether an exchange has just found the queues of this wait empty, so that a poll is pointless. */
 static bool is_known_empty(const mysql_store *store, const jobq_wait *wait)
 {
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
@@ -131,7 +140,8 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *wait)
 
 /* ---- the wait -------------------------------------------------------------------------------- */
 
-static int64_t next_poll_us(mysql_store *store, const poll_state *state, int64_t deadline_us)
+/* Returns the monotonic time of the next poll, and lengthens the interval for the one after it. */
+static int64_t schedule_next_poll(mysql_store *store, const poll_state *state, int64_t deadline_us)
 {
     const jobq_wait *wait = state->wait;
     const int64_t max_ms =
@@ -152,7 +162,7 @@ static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t
                             bool known_empty)
 {
     struct pollfd wakeup = {.fd = state->wait->wake_fd, .events = POLLIN};
-    const int64_t next_us = next_poll_us(store, state, deadline_us);
+    const int64_t next_us = schedule_next_poll(store, state, deadline_us);
     const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
     int64_t now_us;
 
@@ -180,7 +190,8 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
 
     for (;;) {
         poll_state state = {.wait = wait,
-                            .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1};
+                            .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1,
+                            .result = JOBQ_WAIT_TIMEOUT};
         int rc =
             skip_poll ? 0 : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, poll_once, &state);
 

@@ -15,11 +15,14 @@
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
 enum {
-    PAGED_SOURCES = SQL_SOURCE_UNPAGED, /* sources with a higher number are always complete */
-    QUEUES_PER_PAGE = 32 /* looking up this many queues by name costs about as much as a page */
+    PAGED_SOURCES = SQL_SOURCE_UNPAGED, /* the three sources are numbered below this value */
+    LOOKUPS_PER_PAGE = 32 /* looking up this many queues by name costs about as much as a page */
 };
 
-/* Sets *after_out to the queue after which the next page starts. It is absent after the last. */
+/* Marks the queues in `rows` as having work. A row says in how many ms the work is due, and for how
+ * long another process has claimed it. Rows with SQL_SOURCE_UNPAGED, such as the timers of
+ * schedules, come all at once. Sets *after_out to the queue after which the next page starts, or to
+ * NULL after the last page. */
 static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch,
                      jobq_slice *after_out)
 {
@@ -50,6 +53,7 @@ static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch
     return 0;
 }
 
+/* Reads pages until they end, or until they have cost as much as looking up every watched queue. */
 int jobq__mysql_find_work(mysql_store *store, void *context)
 {
     jobq_watch *watch = context;
@@ -58,7 +62,7 @@ int jobq__mysql_find_work(mysql_store *store, void *context)
     int rc;
 
     jobq__watch_clear(watch);
-    for (size_t page = 0; page <= watch->count / QUEUES_PER_PAGE; page++) {
+    for (size_t page = 0; page <= watch->count / LOOKUPS_PER_PAGE; page++) {
         rc = jobq__mysql_select(store, SQL_WORK_PAGE_GET,
                                 ARGS(bytes_arg(after), int_arg(JOBQ__WATCH_AHEAD_MS)), &rows);
         rc = rc ? rc : read_page(store, rows, watch, &after);

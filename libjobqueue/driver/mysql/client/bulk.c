@@ -22,6 +22,7 @@ typedef union {
     int64_t integer;
 } bulk_value;
 
+/* Binds the call's rows of arguments (call->repeat of them) to the statement's parameters. */
 int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call)
 {
     const unsigned int row_count = (unsigned int)call->repeat;

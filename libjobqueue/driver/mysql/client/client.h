@@ -22,6 +22,7 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db); /* before co
 
 /* ---- wire.c ---------------------------------------------------------------------------------- */
 
+/* These wrap the libmariadb calls of similar names, and give up at store->deadline_us. */
 int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, unsigned int port);
 int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *sql, size_t length);
 int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt);
@@ -36,6 +37,7 @@ bool jobq__mysql_is_connection_usable(const mysql_store *store);
 /* ---- error.c --------------------------------------------------------------------------------- */
 
 enum {
+    /* The server's error numbers that the driver handles specially. */
     MYSQL_DATABASE_DENIED = 1044,
     MYSQL_NULL_NOT_ALLOWED = 1048,
     MYSQL_PARSE_ERROR = 1064,
@@ -48,10 +50,11 @@ enum {
     MYSQL_LOCK_NOWAIT = 3572 /* MariaDB reports MYSQL_LOCK_WAIT_TIMEOUT instead */
 };
 bool jobq__mysql_last_error_is(int mysql_code);
-/* These convert a MySQL error to a library error and update the connection's flags. */
+/* These set the last error from a MySQL error, and return its JOBQ_E* code. They also decide
+ * whether to retry (store->should_retry) and to drop the connection (store->broken). */
 int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message);
 int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt);
-int jobq__mysql_fail_read_only(mysql_store *store);
+int jobq__mysql_fail_read_only(mysql_store *store); /* as if the server had rejected a write */
 /* Handles the failure of a compound statement (BEGIN ... END). If the server or a proxy does not
  * support such statements, stops using them on this connection and returns 0. */
 int jobq__mysql_handle_compound_error(mysql_store *store, int error);
@@ -61,6 +64,7 @@ int jobq__mysql_missing_result_error(void); /* JOBQ_EPROTO */
 
 /* ---- statement.c ----------------------------------------------------------------------------- */
 
+/* The value of a query's parameter. ARG_END ends an array of arguments. */
 typedef struct {
     enum { ARG_END, ARG_INT, ARG_BYTES, ARG_INT_LIST, ARG_BYTES_LIST } type;
     int64_t integer;
@@ -96,7 +100,8 @@ static inline mysql_arg bytes_list_arg(const jobq_slice *values, size_t count)
  *
  * - A list argument expands to its elements, separated by commas, as in `IN (:ids)`.
  * - A section in [brackets] is repeated, without a trailing comma in the last copy. In the i-th
- *   copy, a list argument stands for its i-th element. */
+ *   copy, a list argument stands for its i-th element. For example, with `repeat` 2 and the list
+ *   {7, 8}, `VALUES [(:ids),]` runs as `VALUES (7),(8)`. */
 typedef struct {
     const char *sql;
     const mysql_arg *args; /* ARGS(), NULL, or rows (see row_size) */

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * Maps the error numbers of the server and the client library to library errors.
+ *
+ * An error also decides whether operation.c retries (store->should_retry) and whether it drops the
+ * connection (store->broken). store->in_doubt is set while a commit awaits its reply. If that reply
+ * is lost, operations that have set store->report_unknown fail with JOBQ_EUNKNOWN, so that the
+ * caller does not blindly repeat the write.
  */
 #include <jobqueue/sys/array.h>
 
@@ -18,7 +23,8 @@ enum { ROW_CHANGED = 1020, TLS_ERROR = 2026 };
 
 typedef struct {
     unsigned int mysql_code;
-    int code, effects;
+    int code;         /* JOBQ_E* */
+    int effects;      /* the flags above */
     const char *hint; /* appended to the server's message; may be NULL */
 } error_mapping;
 
@@ -151,6 +157,7 @@ static int timeout_error(const mysql_store *store)
                                   (long long)store->config->read_timeout_ms);
 }
 
+/* Returns the last error, after changing it to JOBQ_EUNKNOWN if a write may have been committed. */
 int jobq__mysql_lost_reply_error(mysql_store *store)
 {
     struct jobq_error saved;
@@ -189,7 +196,8 @@ int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *me
     error_mapping mapping = known ? *known : (error_mapping){.code = JOBQ_EIO};
     const bool may_be_committed = apply_effects(store, mapping.effects);
 
-    store->has_snapshot_isolation |= mysql_code == ROW_CHANGED;
+    /* MariaDB's innodb_snapshot_isolation causes this error. The next connection turns it off. */
+    store->hit_snapshot_conflict |= mysql_code == ROW_CHANGED;
     if (store->timed_out)
         return timeout_error(store);
     if (may_be_committed && store->report_unknown)
@@ -216,6 +224,9 @@ bool jobq__mysql_last_error_is(int mysql_code)
     return jobq_error_native(jobq_error_last()) == mysql_code;
 }
 
+/* Handles the failure of a BEGIN ... END block. If the server or a proxy does not support such
+ * blocks, disables them and returns 0, so that the caller falls back to separate statements.
+ * Otherwise returns `error`. */
 int jobq__mysql_handle_compound_error(mysql_store *store, int error)
 {
     if (error == JOBQ_ENOMEM || error == JOBQ_EPROTO)

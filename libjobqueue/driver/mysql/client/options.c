@@ -21,7 +21,7 @@ static int config_error(const char *problem)
         problem);
 }
 
-static int parse_boolean(const char *value, bool *value_out)
+static int parse_tls_option(const char *value, bool *value_out)
 {
     static const char *const values[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
 
@@ -44,11 +44,12 @@ int jobq__mysql_parse_options(mysql_store *store)
     int rc = 0;
 
     store->tls = implies_tls(config);
+    /* The caller has rejected all names but those in jobq__mysql_option_names. */
     for (size_t i = 0; i < config->extra_count && rc == 0; i++)
         if (strcmp(config->extra[i].name, "socket") == 0)
             store->socket = config->extra[i].value;
         else
-            rc = parse_boolean(config->extra[i].value, &store->tls);
+            rc = parse_tls_option(config->extra[i].value, &store->tls);
     if (rc == 0 && !store->tls && implies_tls(config))
         rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
     store->database = config->path.n ? config->path.p : "";
@@ -70,6 +71,7 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     char plugins[PATH_MAX];
     int failed = mysql_options(db, MYSQL_OPT_NONBLOCK, 0);
 
+    /* A binary package can ship its own authentication plugins. */
     if (jobq__bundled_path("_mariadb_plugins", plugins, sizeof(plugins)))
         failed |= mysql_options(db, MYSQL_PLUGIN_DIR, plugins);
     failed |= mysql_options(db, MYSQL_SET_CHARSET_NAME, "utf8mb4");

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the results of prepared statements, and implements jobq__sql_rows for them.
+ * Reads the results of prepared statements through jobq__sql_rows, the cursor interface that all
+ * SQL drivers share. The cursor is the first member of its statement, so one can be cast to the
+ * other. Results are buffered on the client. client.h documents the exported functions.
  */
 #include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
@@ -29,7 +31,7 @@ static int64_t read_integer(const jobq__sql_rows *rows, int column)
 
     if (statement->columns[column].is_null)
         return 0;
-    if (statement->column_binds[column].buffer)
+    if (statement->column_binds[column].buffer) /* only integer columns have a buffer */
         return statement->columns[column].integer;
     /* Let the client library convert the string. */
     mysql_stmt_fetch_column(statement->stmt,
@@ -52,6 +54,7 @@ size_t jobq__mysql_read_string(const jobq__sql_rows *rows, int column, char *buf
     return length;
 }
 
+/* Copies a column into memory owned by `out`. Returns false if out of memory. */
 static bool copy_bytes(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_slice *to)
 {
     const size_t size = statement_of(rows)->columns[column].length + 1;
@@ -66,6 +69,8 @@ static bool copy_bytes(const jobq__sql_rows *rows, int column, jobq_batch *out, 
     return copy != NULL;
 }
 
+/* Returns 1, or 0 after the last row. Truncation is expected, because string columns are bound
+ * without a buffer. */
 static int next_row(jobq__sql_rows *rows)
 {
     const int rc = mysql_stmt_fetch(statement_of(rows)->stmt);
@@ -174,7 +179,7 @@ int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg
 }
 
 /* Buffers the current result. Returns 1, 0 if it is not a result set, or an error. */
-static int buffer_result(mysql_store *store, mysql_statement *statement)
+static int store_if_result_set(mysql_store *store, mysql_statement *statement)
 {
     int rc = jobq__mysql_bind_columns(statement);
 
@@ -192,7 +197,7 @@ int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__s
     if (!statement)
         return rc;
     *rows_out = &statement->rows;
-    return buffer_result(store, statement);
+    return store_if_result_set(store, statement);
 }
 
 int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
@@ -204,6 +209,8 @@ int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sq
     return found ? 0 : jobq__mysql_missing_result_error();
 }
 
+/* Advances to the next result set, skipping results that have no columns. Returns 1, 0 after the
+ * last one, or an error. */
 int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
 {
     mysql_statement *statement = (mysql_statement *)rows;
@@ -215,7 +222,7 @@ int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
 
         if (has_next <= 0)
             return has_next;
-        is_result_set = buffer_result(store, statement);
+        is_result_set = store_if_result_set(store, statement);
         if (is_result_set != 0)
             return is_result_set;
     }

@@ -2,9 +2,12 @@
  *
  * Prepares, caches and executes statements. Values are always bound as parameters.
  *
- * Before a query is prepared, its lists and [repeated sections] are expanded (mysql_call in
- * client.h). For example, `IN (?1)` with a list of four becomes `IN (?,?,?,?)`, and `VALUES [(?1,
- * ?2),]` with two rows becomes `VALUES (?, ?),(?, ?)`.
+ * Before a query is prepared, its lists and [repeated sections] are expanded:
+ * - With a list of four, `IN (?1)` becomes `IN (?,?,?,?)`.
+ * - With two rows, `VALUES [(?1, ?2),]` becomes `VALUES (?, ?),(?, ?)`.
+ *
+ * Each length needs its own prepared statement. To keep their number small, lists are padded to a
+ * power of four. mysql_call in client.h describes the arguments.
  */
 #include <stdlib.h>
 
@@ -13,12 +16,12 @@
 
 /* ---- expanding lists and repeated sections --------------------------------------------------- */
 
-/* Builds the SQL to prepare from a query with list arguments or a [repeated section]. See
- * mysql_call in client.h. */
+/* The state of expanding one query. */
 typedef struct {
     const mysql_call *call;
     const mysql_statement *statement;
-    jobq__buf sql, placeholders;
+    jobq__buf sql;
+    jobq__buf placeholders; /* for each ? in `sql`, a mysql_placeholder that locates its value */
 } expansion;
 
 static bool is_list(const mysql_arg *arg)
@@ -48,7 +51,10 @@ static size_t padded_list_length(const mysql_call *call)
 
 enum { OUTSIDE_SECTION = -1 };
 
-/* `copy` says which repetition of a section is being expanded, or is OUTSIDE_SECTION. */
+/* Appends the placeholders for argument number `arg`. `copy` says which repetition of a section is
+ * being expanded, or is OUTSIDE_SECTION. Outside a section, a list gets a placeholder for each
+ * element. Inside, the n-th repetition uses the n-th row of arguments, or without rows the n-th
+ * element of a list. */
 static void expand_argument(expansion *expanded, size_t arg, int copy)
 {
     const bool is_whole_list = copy == OUTSIDE_SECTION && is_list(&expanded->call->args[arg]);
@@ -116,8 +122,7 @@ static mysql_statement *add_to_cache(mysql_store *store)
     return statement;
 }
 
-/* MySQL's minimum lock timeout is a second, so only its locking reads can fail at once. */
-static bool accepts_nowait(const char *sql)
+static bool ends_with_for_update(const char *sql)
 {
     const char *clause = strstr(sql, "FOR UPDATE");
 
@@ -129,10 +134,13 @@ static int prepare(mysql_store *store, mysql_statement *statement, const mysql_c
     expansion expanded = {.call = call, .statement = statement};
     int rc;
 
+    /* With no_wait, the statement must fail instead of waiting for a row lock. MariaDB (recognized
+     * by supports_compound) accepts a lock timeout of 0. MySQL's minimum is a second, so there only
+     * locking reads can fail at once, with NOWAIT. */
     if (statement->no_wait && store->supports_compound)
         jobq__buf_adds(&expanded.sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
     expand(&expanded, call->sql, call->sql + strlen(call->sql), OUTSIDE_SECTION);
-    if (statement->no_wait && !store->supports_compound && accepts_nowait(call->sql))
+    if (statement->no_wait && !store->supports_compound && ends_with_for_update(call->sql))
         jobq__buf_adds(&expanded.sql, " NOWAIT");
     statement->placeholders = (void *)expanded.placeholders.p;
     statement->param_count = expanded.placeholders.n / sizeof(*statement->placeholders);
@@ -148,6 +156,7 @@ static int prepare(mysql_store *store, mysql_statement *statement, const mysql_c
     return rc ? rc : jobq__mysql_bind_columns(statement);
 }
 
+/* Returns the cached or newly prepared statement, or NULL after setting the last error. */
 static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *call)
 {
     const size_t length = padded_list_length(call), repeat = call->bulk ? 1 : call->repeat;
@@ -203,6 +212,7 @@ static int bind_args(mysql_statement *statement, const mysql_call *call)
         statement->was_bulk = true;
         return jobq__mysql_bind_bulk(statement, call);
     }
+    /* libmariadb remembers the row count of a bulk execution (bulk.c) until it is reset. */
     if (statement->was_bulk)
         mysql_stmt_attr_set(statement->stmt, STMT_ATTR_ARRAY_SIZE, &no_rows);
     statement->was_bulk = false;

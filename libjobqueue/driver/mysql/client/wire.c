@@ -56,6 +56,7 @@ static int wait_for_socket(mysql_store *store, MYSQL *db, int status)
     }
 }
 
+/* An idle connection has nothing to read, unless the server has closed it or sent an error. */
 bool jobq__mysql_is_connection_usable(const mysql_store *store)
 {
     struct pollfd fd = {.fd = mysql_get_socket(store->db), .events = POLLIN};
@@ -63,8 +64,9 @@ bool jobq__mysql_is_connection_usable(const mysql_store *store)
     return poll(&fd, 1, 0) == 0;
 }
 
-/* Waits for the server's greeting and inspects it without consuming it. Returns false if there is
- * no valid greeting; the client library then reports the error. */
+/* Returns whether the server's first packet, the greeting, says that it has no TLS. Waits for the
+ * packet but does not consume it. Without a valid greeting the result is false, and the client
+ * library reports the error. */
 static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
 {
     /* Layout: packet header, protocol, version string, session id, salt, filler, capabilities. */
@@ -100,6 +102,7 @@ int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, un
                                           CLIENT_FOUND_ROWS | CLIENT_REMEMBER_OPTIONS);
 
     while (status) {
+        /* server_version is NULL until the library has read the greeting. */
         if (store->tls && !db->server_version && greeting_lacks_tls(store, db)) {
             lacks_tls = true;
             shutdown(mysql_get_socket(db), SHUT_RDWR);
@@ -127,8 +130,9 @@ int jobq__mysql_query(mysql_store *store, const char *sql)
     return failed ? jobq__mysql_fail(store, mysql_errno(store->db), mysql_error(store->db)) : 0;
 }
 
-/* For infrequent queries: the text protocol needs one round trip, and a new prepared statement
- * two. */
+/* Reads the first row as `count` integers. Leaves `values` unchanged if there is no row with that
+ * many columns. It is for infrequent queries: the text protocol needs one round trip, and a new
+ * prepared statement two. */
 int jobq__mysql_query_ints(mysql_store *store, const char *sql, int64_t *values, unsigned count)
 {
     int rc = jobq__mysql_query(store, sql), status;
@@ -178,6 +182,8 @@ int jobq__mysql_wire_store_result(mysql_store *store, MYSQL_STMT *stmt)
     return failed ? jobq__mysql_fail_statement(store, stmt) : 0;
 }
 
+/* Returns 1 if there is another result, 0 if not, or an error. For these cases libmariadb returns
+ * 0, -1 and a positive number. */
 int jobq__mysql_wire_next_result(mysql_store *store, MYSQL_STMT *stmt)
 {
     int result = 0, status = mysql_stmt_next_result_start(&result, stmt);

@@ -5,6 +5,11 @@
 -- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
 -- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.
 -- CHECK constraints reject only values that would make queries overflow or miss a row.
+--
+-- The coordinator is the code that applies limits, fires schedules and advances batches and chains
+-- (doc/internals/coordination.md). Workers take turns to run it. A job that has a group, such as a
+-- tenant, is "blocked" until the coordinator "admits" it, that is, lets it run. Names in braces are
+-- constants (queries/common.sql).
 
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
@@ -25,9 +30,10 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     cancel          TINYINT NOT NULL DEFAULT 0,
     -- Why the job is dead. JOBQ__REASON_LIST has the values.
     reason          TINYINT NOT NULL DEFAULT 0,
-    -- One of the CATEGORY_* values in queries/common.sql. It takes the place of partial indexes.
+    -- Marks retrying and cancelled jobs (CATEGORY_*), so that an index can find them. The server
+    -- has no partial indexes.
     category        TINYINT NOT NULL DEFAULT {CATEGORY_OTHER},
-    -- The JOBQ_ADMISSION_* flags.
+    -- How an admitted job counts against the limits (JOBQ_ADMISSION_* flags).
     admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 31),
     -- 1 if the end of the job is reported in jobqueue_journal.
     journaled       TINYINT NOT NULL DEFAULT 0,
@@ -44,6 +50,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     failures        BIGINT NOT NULL DEFAULT 0,
     crashes         BIGINT NOT NULL DEFAULT 0,
     releases        BIGINT NOT NULL DEFAULT 0,
+    -- Runs that ended in order to wait for a time, a signal or child jobs.
     suspensions     BIGINT NOT NULL DEFAULT 0,
     -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
@@ -57,10 +64,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- The time that relative deadlines are measured from.
     deadline_base   BIGINT NOT NULL,
     -- When a delayed job becomes ready, a done job expires, or a dead job died. NULL in all other
-    -- states. due_state is that state, or STATE_DELAYED if `due` is NULL. The index has it instead
-    -- of state_or_worker, so that reserving a job does not change the index. A cancelled job has
-    -- DUE_CANCELLED instead of STATE_DEAD.
+    -- states.
     due             BIGINT CHECK (due >= 0),
+    -- Which kind of time `due` is: STATE_DELAYED (also if it is NULL), STATE_DONE, STATE_DEAD, or
+    -- DUE_CANCELLED for a cancelled job. The index on `due` has this column instead of
+    -- state_or_worker, so that reserving a job does not change that index.
     due_state       TINYINT NOT NULL DEFAULT {STATE_DELAYED},
     -- 0 unless the job is dead.
     died_at         BIGINT NOT NULL DEFAULT 0 CHECK (died_at >= 0),
@@ -94,8 +102,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The attachments of jobs, which the driver does not interpret. A foreign key would prevent
--- TRUNCATE, so the statements that delete a job also delete these rows.
+-- Named values that are stored with a job, such as its saved progress and the signals sent to it. A
+-- foreign key would prevent TRUNCATE, so the statements that delete a job also delete these rows.
 --
 -- A job's attachments lie between two boundary rows. The first has the empty name and holds the
 -- job's queue. The last has a name of 256 bytes 0xFF and holds its id. An application's transaction
@@ -156,7 +164,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_expiry (
     PRIMARY KEY (keep_until, seq)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- In the row with the empty name, capacity is a version number that changes with any other row.
+-- The maximum number of jobs in each queue. In the row with the empty name, capacity is a version
+-- number that changes with any other row.
 CREATE TABLE IF NOT EXISTS jobqueue_capacity (
     queue     VARBINARY(129) NOT NULL PRIMARY KEY,
     -- 0 means that the limit was removed.
@@ -191,14 +200,13 @@ CREATE TABLE IF NOT EXISTS jobqueue_activity (
     KEY jobqueue_activity_at (kind, at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The state of a queue's coordinator, which implements schedules, limits and flows
--- (doc/internals/coordination.md). The first claim of the queue creates the row.
+-- The state of a queue's coordinator. Its first run creates the row.
 CREATE TABLE IF NOT EXISTS jobqueue_coordinator (
     queue         VARBINARY(128) NOT NULL PRIMARY KEY,
-    -- The token of the process that may commit the next round, or 0.
+    -- An expiring lock: the number chosen by the process that is running the coordinator, or 0.
     claim         BIGINT NOT NULL,
     claimed_until BIGINT NOT NULL,
-    -- When the next round is due; 0 means never.
+    -- When the coordinator must next run; 0 means never.
     wake_at       BIGINT NOT NULL DEFAULT 0,
     -- JOBQ_QUEUE_*.
     flags         SMALLINT NOT NULL DEFAULT 0
@@ -218,8 +226,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_journal (
     queue         VARBINARY(129) NOT NULL,
     -- A jobq_journal_kind.
     kind          TINYINT NOT NULL,
-    -- An arrival has its group here instead of in group_name. The index therefore sorts arrivals
-    -- by group, and all other entries by age.
+    -- An arrival, which says that job_count jobs have become blocked, has its group here instead of
+    -- in group_name. The index therefore sorts arrivals by group, and all other entries by age.
     arrival_group VARBINARY({LANE_MAX}) NOT NULL DEFAULT '',
     group_name    VARBINARY({LANE_MAX}),
     old_admission TINYINT NOT NULL DEFAULT 0,

@@ -17,6 +17,7 @@ SELECT
         ELSE 'ready'
     END AS state,
     CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
+    -- Each priority has two ranks, and the highest priority has the lowest.
     {TOP_PRIORITY} - j.rank DIV 2 AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
@@ -32,7 +33,8 @@ SELECT
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
     -- 0x01 is the internal group in which jobs without a group wait for a limit.
     CONVERT(NULLIF({group_without_suffix}, X'01') USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
-    -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
+    -- JSON is shown as text, and MessagePack in hexadecimal. In MessagePack, a first byte below
+    -- 0x80 is a complete value, so a longer body that starts with one is JSON.
     CASE
         WHEN OCTET_LENGTH(j.body) > 1 AND j.body < X'80'
             THEN CONVERT(j.body USING utf8mb4) COLLATE utf8mb4_bin

@@ -37,7 +37,8 @@ FROM (
 WHERE w.newer_weight < :weight ORDER BY w.newer_weight;
 
 -- name: excess_activity_get
--- Returns the newest entry that is not to be kept. Unlike a DELETE, this query locks nothing.
+-- Finds where to trim a queue's log: the newest entry whose newer entries already weigh :weight or
+-- more. Unlike a DELETE, this query locks nothing.
 -- params: kind, queue, weight
 SELECT at, label FROM (
     SELECT at, label,

@@ -20,8 +20,9 @@ j.seq = :seq AND j.nonce = :nonce AND j.id = :id AND (:queue IS NULL OR j.queue 
 AND j.state_or_worker = (SELECT w.worker FROM jobqueue_worker w WHERE w.id = :worker_id)
 
 -- fragment: has_id
--- With FOR UPDATE, this locks the row by its primary key. A lock on the index of ids would come
--- before the row's, and could deadlock with a deletion, which takes them in the other order.
+-- Selects the job :id, in :queue if that is given. With FOR UPDATE, this locks the row by its
+-- primary key. A lock on the index of ids would come before the row's, and could deadlock with a
+-- deletion, which takes them in the other order.
 seq = (SELECT found.seq FROM jobqueue_job found WHERE found.id = :id) AND id = :id
 AND (:queue IS NULL OR queue = :queue)
 
@@ -47,8 +48,8 @@ WHERE {is_reserved_by_caller} FOR UPDATE;
 SELECT {attached_job_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE {has_id};
 
 -- name: attachment_set_fenced
--- Writes one attachment if the job's own row needs no change. Otherwise it matches no row.
--- LAST_INSERT_ID() returns the time to the client.
+-- Writes one attachment if the job's own row needs no change. Otherwise it matches no row. The
+-- condition with LAST_INSERT_ID() is always true, and only passes the server's time to the client.
 -- params: seq, nonce, worker_id, id, queue, name, value
 INSERT INTO jobqueue_attachment (job, name, value)
 SELECT j.seq, :name, :value FROM jobqueue_job j FORCE INDEX (PRIMARY)
@@ -58,10 +59,12 @@ FOR UPDATE
 ON DUPLICATE KEY UPDATE value = VALUES(value);
 
 -- name: attachments_write_at_once
--- A compound statement (MariaDB only) that does the work of write_values() and update_job() in
--- attachments.c, and commits. It returns whether it did, the time and the awaited value. It changes
--- nothing if the call would be rejected, would end the delay of a job that has a group, or would
--- return a large value.
+-- Writes :count attachments, updates the job and commits, all in one round trip (MariaDB only).
+-- :worker_id is NULL unless the job's worker is calling. With :only_new, none of the names may
+-- exist. Returns whether the call was handled, the time, and the value of :awaited if it exists.
+--
+-- If the call must be rejected, would wake a job that has a group, or would return a large value,
+-- nothing changes, and attachments.c uses separate statements instead.
 -- params: seq, nonce, worker_id, id, queue, names, values, count, only_new, awaited
 BEGIN NOT ATOMIC
     DECLARE v_seq, v_state BIGINT;
@@ -78,7 +81,8 @@ BEGIN NOT ATOMIC
         SELECT {job_into_variables} WHERE {is_reserved_by_caller} FOR UPDATE;
     END IF;
 
-    -- Decide whether this statement can handle the call.
+    -- Writing the awaited name ends the wait, and wakes the job if it is delayed. Waking a job that
+    -- has a group must be reported to the group's limits, which this statement does not do.
     SET v_new_awaited = IF(v_awaited IN (:names), NULL, v_awaited),
         v_wakes = v_state <=> {STATE_DELAYED} AND NOT (v_new_awaited <=> v_awaited),
         v_accepted = v_seq IS NOT NULL AND v_state <> {STATE_DONE}
@@ -121,6 +125,7 @@ BEGIN NOT ATOMIC
 END;
 
 -- name: attachment_boundaries_add
+-- The boundaries have the lowest and the highest possible name, and hold the job's queue and id.
 -- params: seq, queue, id
 INSERT INTO jobqueue_attachment (job, name, value)
 VALUES (:seq, X'', :queue), (:seq, {last_boundary}, :id);

@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queue capacities and the size estimates that enforce them (capacity.c). A size delta is a row
--- that records how many jobs one push added. Compaction deletes the deltas and recounts the queue.
+-- Queue capacities (the maximum number of jobs) and the estimates that enforce them (capacity.c).
+--
+-- `remaining` is the free capacity when the queue was last counted. Each push since then has added
+-- a size delta, a row with its number of jobs. Compaction deletes the deltas and recounts the
+-- queue.
 --
 -- common.sql explains the notation, and ../schema.sql the columns.
 
@@ -22,6 +25,7 @@ SELECT capacity FROM jobqueue_capacity WHERE queue = :queue;
 SELECT capacity FROM jobqueue_capacity WHERE queue = :queue FOR UPDATE SKIP LOCKED;
 
 -- name: capacity_set
+-- Resetting `remaining` makes the next push count the queue.
 -- params: queue, capacity
 INSERT INTO jobqueue_capacity (queue, capacity) VALUES (:queue, :capacity)
 ON DUPLICATE KEY UPDATE capacity = :capacity, remaining = 0;
@@ -45,7 +49,8 @@ FROM jobqueue_capacity WHERE queue = :queue;
 UPDATE jobqueue_capacity SET remaining = :remaining WHERE queue = :queue;
 
 -- fragment: queue_size
--- The number of jobs that occupy capacity: all except those that are done or cancelled.
+-- The number of jobs that occupy capacity: all except those that are done or cancelled. The three
+-- terms are the waiting and dead jobs, the reserved jobs, and those dead jobs that were cancelled.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE queue = :queue AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED},
     {STATE_DEAD}, {STATE_SUCCESSOR}, {STATE_BLOCKED}))

@@ -16,8 +16,9 @@
 SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
 -- name: jobs_to_change_get
--- `result` is 0 if the job can move. It cannot while a job waits for its unique key, or if that key
--- is taken in the target. :dead selects dead jobs instead of waiting ones.
+-- Returns the unreserved jobs of :source among :seqs, each with its position in :ids. `result` is 0
+-- if the job can move. It cannot while a job waits for its unique key, or if that key is taken in
+-- the target. :dead selects dead jobs instead of waiting ones.
 -- params: ids, seqs, source, target, dead
 SELECT FIELD(id, :ids) - 1 AS id_index,
     CASE
@@ -33,8 +34,10 @@ WHERE seq IN (:seqs) AND queue = :source AND state_or_worker < {FIRST_WORKER}
 ORDER BY id_index;
 
 -- name: job_queue_set
--- The job loses everything that the source's limits gave it, because the target's apply from now
--- on. Each assignment sees the results of those before it.
+-- Moves one job. A job that has a group is blocked until its queue's limits admit it. The target's
+-- limits apply from now on, so an admitted job is blocked again, and the group loses any suffix
+-- that the source's limits added. :available_at gives such jobs their place in the group. Each
+-- assignment sees the results of those before it.
 -- params: seq, target, available_at
 UPDATE jobqueue_job
 SET available_at = IF(state_or_worker = {STATE_BLOCKED} OR admission & {ADMISSION_ADMITTED},

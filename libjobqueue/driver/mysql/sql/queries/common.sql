@@ -29,8 +29,8 @@
 -- constant: STATE_BLOCKED = 6
 -- constant: FIRST_WORKER = 16
 
--- The values of jobqueue_job.category. Every job of jobq_counts.retrying has CATEGORY_RETRY, which
--- it keeps while it is reserved.
+-- The values of jobqueue_job.category, which lets an index find retrying and cancelled jobs. A job
+-- keeps CATEGORY_RETRY while it is reserved, so retrying_jobs below needs further conditions.
 -- constant: CATEGORY_OTHER = 0
 -- constant: CATEGORY_RETRY = 1
 -- constant: CATEGORY_CANCELLED = 2
@@ -83,7 +83,8 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
   WHERE r.state_or_worker = {worker}.worker LIMIT 1) IS NOT NULL)
 
 -- fragment: unreserved_state
--- The state that is reported for the job j, unless a live worker has reserved it.
+-- Maps the stored state of the job j to the state that the API reports. It is for jobs that no live
+-- worker has reserved, so a job that still has a worker counts as ready.
 CASE j.state_or_worker
     WHEN {STATE_DELAYED} THEN IF(j.available_at > {now}, {DELAYED}, {READY})
     WHEN {STATE_SUCCESSOR} THEN {DELAYED}
@@ -94,12 +95,15 @@ CASE j.state_or_worker
 END
 
 -- fragment: category_of_waiting_job
--- A job is a retry if an attempt has failed, or if it was suspended after the error of a step.
+-- A job is a retry if an attempt has failed or crashed. It is also one if it suspended itself to
+-- repeat a failed step of its handler, which shows as an error without an awaited signal.
 IF(failures > 0 OR crashes > 0 OR (suspensions > 0 AND awaited IS NULL AND error IS NOT NULL),
     {CATEGORY_RETRY}, {CATEGORY_OTHER})
 
 -- fragment: retrying_jobs
--- The FROM and WHERE clauses for the jobs j that wait for another try after a failure.
+-- The FROM and WHERE clauses for the jobs j that wait for another try after a failure. A job that
+-- only repeats a step counts while it is delayed. The last condition excludes jobs that a live
+-- worker has reserved.
 jobqueue_job j FORCE INDEX (jobqueue_job_queue)
 WHERE queue = :queue AND category = {CATEGORY_RETRY} AND died_at = 0 AND awaited IS NULL
     AND (failures > 0 OR crashes > 0 OR (releases = 0 AND {unreserved_state} = {DELAYED}))
@@ -141,7 +145,8 @@ queue = {queue} AND block_key = X''
  WHERE latest.seq = candidate.seq FOR UPDATE SKIP LOCKED)
 
 -- fragment: in_group(name)
--- Selects the blocked jobs of a group. Names contain no zero byte, so no other group is in between.
+-- Selects the blocked jobs of a group, with either form of block_key (see new_block_key). Names
+-- contain no zero byte, so no other group is in between.
 block_key BETWEEN {name} AND CONCAT({name}, X'00')
 
 -- fragment: group_without_suffix
@@ -149,10 +154,13 @@ block_key BETWEEN {name} AND CONCAT({name}, X'00')
 SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 
 -- fragment: ready_or_blocked
+-- The state of a job that is due. With a group, it must first wait for the group's limits.
 IF(group_name IS NULL, {STATE_READY}, {STATE_BLOCKED})
 
 -- fragment: new_block_key
--- A job that was admitted before goes ahead of the rest of its group.
+-- block_key sorts blocked jobs by group, and is empty for other jobs. It is the group's name and a
+-- zero byte. A job that the limits had admitted before (admission is not 0) gets no zero byte, and
+-- so sorts ahead of the rest of its group.
 IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00')), X'')
 
 -- fragment: match_new_state
@@ -169,15 +177,18 @@ admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission), `rank` = `rank`
 queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 
 -- fragment: has_journal(queue)
+-- Whether the queue has unprocessed job events.
 ((SELECT 1 FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
   WHERE entry.queue = {queue} LIMIT 1) IS NOT NULL)
 
 -- fragment: of_this_job(list)
--- The element of a list that has the same position as the job has in :seqs.
+-- The element of a list that has the same position as the job has in :seqs. It lets one UPDATE give
+-- each job its own value: CASE seq WHEN 7 THEN 'a' WHEN 8 THEN 'b' END.
 CASE seq [ WHEN :seqs THEN {list}] END
 
 -- fragment: mark_dead
--- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
+-- The assignments that make a job dead. A pending cancel request overrides :reason. A :retention of
+-- 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 reason = IF(cancel, {REASON_CANCELLED}, :reason),
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0,
 admission = 0, block_key = X'', awaited = NULL,
@@ -187,16 +198,17 @@ due_state = IF(reason = {REASON_CANCELLED}, {DUE_CANCELLED}, {STATE_DEAD}),
 keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: last_boundary
--- ../schema.sql explains the two rows that enclose a job's attachments.
+-- Two marker rows enclose a job's attachments, to keep InnoDB's gap locks away from other jobs. The
+-- first has the empty name, and the last has this one.
 REPEAT(X'FF', 256)
 
 -- fragment: between_boundaries
 name > X'' AND name < {last_boundary}
 
 -- fragment: delete_attachments
--- For the stored routines, which set v_seq and may run under REPEATABLE READ. The scan of the first
--- statement ends at the last boundary, and the others find their row by its whole key, so that no
--- gap next to another job's rows is locked.
+-- Deletes the attachments of the job v_seq in a stored routine, which may run under REPEATABLE
+-- READ. The scan of the first statement ends at the last boundary, and the others find their row by
+-- its whole key, so that no gap next to another job's rows is locked.
 DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY)
 WHERE job = v_seq AND {between_boundaries};
 DELETE FROM jobqueue_attachment WHERE job = v_seq AND name = X'';

@@ -10,6 +10,7 @@
 -- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: control_get
+-- Returns the counters with each active pause. The outer joins yield a row even if there is none.
 SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at, p.attribution
 FROM (SELECT 1 AS one) single_row
 LEFT JOIN jobqueue_control c ON c.id = 1
@@ -33,6 +34,7 @@ ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0), attribution 
 DELETE FROM jobqueue_pause WHERE queue = :queue;
 
 -- name: unfinished_jobs_lock
+-- Locks the jobs to cancel. id_index is the job's position in :ids.
 -- params: ids
 SELECT FIELD(id, :ids) - 1 AS id_index, seq, state_or_worker, history,
     IF(has_successor, unique_key, NULL) AS key_to_pass_on, has_attachments, {journal_columns}
@@ -47,6 +49,8 @@ SET {mark_dead}, history = IFNULL({of_this_job(:histories)}, history)
 WHERE seq IN (:seqs);
 
 -- name: reserved_jobs_request_cancel
+-- Asks the jobs' workers to stop them. GREATEST keeps a cooperative request (1) from replacing a
+-- forced one (2).
 -- params: seqs, cancel
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = GREATEST(cancel, :cancel)
 WHERE seq IN (:seqs);
@@ -56,7 +60,9 @@ WHERE seq IN (:seqs);
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = 0 WHERE seq IN (:seqs);
 
 -- name: waiting_jobs_lock
--- Locked rows are skipped, because another transaction is reserving or changing them.
+-- Locks the jobs that `clear` deletes. :keeps_attached spares those with attachments (saved
+-- progress or signals). Locked rows are skipped, because another transaction is reserving or
+-- changing them.
 -- params: queue, state, limit, keeps_attached
 SELECT seq, IF(has_successor, unique_key, NULL), {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -65,20 +71,23 @@ ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: unreserved_jobs_find
--- An application's transaction can lock a reserved job for long, so those are not waited for.
+-- Finds the primary keys of the jobs to update, without locking. Reserved jobs are left out before
+-- any lock is taken, because an application's transaction can keep them locked for a long time.
 -- params: ids
 SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
 
 -- name: jobs_to_update_get
 -- `result` is 0 if :action (retry, delete or run now) can be applied to the job, and otherwise the
--- reason why not. :states has one bit for each state to act on.
+-- reason why not. :states has one bit for each state to act on. :only_plain refuses members of
+-- batches and chains (`journaled`), and jobs with saved progress.
 -- params: ids, seqs, action, states, only_plain
 SELECT FIELD(id, :ids) - 1 AS id_index,
     CASE
-        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING} -- has a flow or steps
+        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
         WHEN :action = {UPDATE_DELETE} THEN 0
         WHEN keep_until <= {now} THEN {ELIMIT} -- its retention has ended
+        -- A dead job or a successor cannot run while another job owns its unique key.
         WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
         -- The job waits for a signal or a child job, and not just for a time.
         WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
@@ -99,6 +108,7 @@ SELECT seq, history FROM jobqueue_job WHERE id = :id FOR UPDATE;
 UPDATE jobqueue_job SET header = :header, body = :body, history = :history WHERE seq = :seq;
 
 -- name: dead_job_retry
+-- Fails with a duplicate key if another job has taken the job's unique key.
 -- params: seq
 UPDATE jobqueue_job
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, available_at = {now},
@@ -107,8 +117,9 @@ SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, ava
 WHERE seq = :seq;
 
 -- name: cancelled_jobs_use_capacity
--- Cancelled jobs occupy capacity again when they are retried. A size delta (capacity.c) that is too
--- large, because a retry is refused, only makes a push count the queue earlier.
+-- Adds cancelled jobs that are about to be retried to their queue's size estimate (capacity.c),
+-- because they occupy capacity again. If a retry is then refused, the estimate is too high, which
+-- only makes a push count the queue earlier.
 -- params: seqs
 INSERT INTO jobqueue_size_delta (queue, added)
 SELECT j.queue, COUNT(*) FROM jobqueue_job j FORCE INDEX (PRIMARY)

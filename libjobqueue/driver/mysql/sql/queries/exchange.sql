@@ -1,16 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- The exchange is one store call that acknowledges a worker's finished jobs and reserves new ones.
--- These queries read the store's status and reserve jobs, with separate statements (status.c,
--- reserve.c) or with one compound statement (the fast path, fast_path.c).
+-- The exchange is one store call that settles a worker's finished jobs (stores their outcomes) and
+-- reserves new ones. These queries read the store's status and reserve jobs, with separate
+-- statements (status.c, reserve.c) or with one compound statement (fast_path.c).
 --
--- A rescued job is one that became ready again because its worker's lease expired. The control
--- version counts pauses, restarts and cancel requests. ../schema.sql describes the columns.
--- client/client.h describes list parameters and [repeated sections]. A nonce is a random number
--- that identifies one reservation, and the fence is a delivery count that is never reset.
+-- Terms:
+-- - Rescued job: one that became ready again because its worker's lease expired.
+-- - Control version: a counter of pauses, restarts and cancel requests.
+-- - Nonce: a random number that identifies one reservation.
+-- - Fence: a delivery count that is never reset.
+-- - Coordinator: the code that applies a queue's limits and advances its batches and chains. One
+--   worker at a time runs it, under an expiring lock (the claim). One run is a round.
+-- - Journal: the table of job events that the coordinator has yet to process.
 --
--- To settle a job is to record its outcome. The journal is the table of job events for the
--- coordinator, the code that applies limits and advances flows. common.sql explains the notation.
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- ---- the store's status -------------------------------------------------------------------------
 
@@ -49,6 +52,7 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 {control_version}
 
 -- fragment: this_worker
+-- Always yields one row, in which `me` is NULL if the worker has no record.
 (SELECT 1 AS one) single_row LEFT JOIN jobqueue_worker me ON me.id = :worker_id
 
 -- fragment: listed_queues
@@ -58,8 +62,7 @@ JSON_TABLE(CONVERT(:queue_list USING utf8mb4),
     '$[*]' COLUMNS (number FOR ORDINALITY, hex_name VARCHAR(258) PATH '$')) listed
 
 -- fragment: coordinators
--- The listed queues with the state of their coordinator, which runs in rounds, one process at a
--- time, under a claim.
+-- The listed queues with the state of their coordinator.
 {listed_queues}
 LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed.hex_name)
 
@@ -72,13 +75,17 @@ listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 
 {listed_has_journal}
 
 -- fragment: any_needs_round
--- Whether the coordinator of a listed queue has work, and no process is running it.
+-- Whether the coordinator of a listed queue has work, and no process is running it. It has work if
+-- its limits would let more jobs start, its timer is due (0 means no timer), or the journal has
+-- entries.
 (SELECT 1 FROM {coordinators}
  WHERE IFNULL(c.claimed_until, 0) <= {now} AND (c.flags & {QUEUE_HAS_RUNNABLE}
     OR c.wake_at BETWEEN 1 AND {now} OR {listed_has_journal})
  LIMIT 1) IS NOT NULL
 
 -- name: status
+-- There are four variants. "with_queues" adds whether :queues have a ready job, and
+-- "and_coordinators" returns a row for each queue in :queue_list.
 -- params: server_start, worker_id
 SELECT {status_columns} FROM {this_worker};
 
@@ -110,7 +117,7 @@ SELECT 1 FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DON
  WHERE state_or_worker = {state} AND queue = UNHEX(listed.hex_name) LIMIT 1) IS NOT NULL
 
 -- name: queues_with_jobs_get
--- Returns indexes into the list.
+-- Returns the position in the list, counted from 0, of each queue that has jobs to reserve.
 -- params: queue_list, any_rescued
 SELECT listed.number - 1 FROM {listed_queues}
 WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
@@ -148,7 +155,8 @@ UNION ALL
     AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead));
 
 -- name: listed_work_get
--- Like work_page_get, but without the coordinators' timers.
+-- Returns the same columns as work_page_get for the listed queues, without the coordinators'
+-- timers.
 -- params: queue_list
 SELECT UNHEX(listed.hex_name), 0, 0, {SOURCE_UNPAGED} FROM {listed_queues}
 WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
@@ -199,8 +207,8 @@ FROM {first_jobs_locked({state}, :queue, :limit)}
 SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
 -- fragment: mark_reserved(condition)
--- The shared lock keeps maintenance from deleting the worker's record before the commit, which
--- could happen if this process is suspended for a long time.
+-- Assigns jobs to :worker. The shared lock keeps maintenance from deleting the worker's record
+-- before the commit, which could happen if this process is suspended for a long time.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
     {increment(deliveries)}
@@ -234,7 +242,9 @@ has_successor = 0 AND state_or_worker = v_worker AND state_or_worker >= {FIRST_W
 
 -- fragment: settle_each
 -- Applies the remaining settlements one by one, and counts v_unsettled down. Each records the start
--- of a job or deletes a completed job, and writes the same journal entry as settle.c would.
+-- of a job or deletes a completed job, and writes the same journal entry as settle.c would. An
+-- entry is needed if the job's `admission` flags change, which say how it counts against limits, or
+-- if a `journaled` job, such as a member of a batch, completes.
 BEGIN
     DECLARE v_index, v_admission, v_new_admission, v_journaled, v_has_attachments INT DEFAULT 0;
     DECLARE v_seq, v_nonce BIGINT;
@@ -288,6 +298,8 @@ BEGIN NOT ATOMIC
     SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
     SET v_wanted = :max_jobs, @jobqueue_seqs = '', @jobqueue_bytes = 0;
 
+    -- Only the separate statements report a read-only server, reserve rescued jobs, or restart an
+    -- expired lease.
     IF v_control_version = {CONTROL_READ_ONLY}
         OR v_wanted > 0 AND (v_any_rescued OR v_lease_valid = 0) THEN
         SET v_result = {FAST_PATH_DECLINED};

@@ -8,6 +8,8 @@
 -- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: journal_add
+-- An arrival has its group in arrival_group, which is empty in all other entries.
+--
 -- The journal is never written with INSERT ... SELECT, because MariaDB would then lock the table's
 -- AUTO_INCREMENT counter for the whole statement, and all other writers would wait.
 -- params: queue, kind, arrival_group, group, old_admission, new_admission, event, reason, count
@@ -18,6 +20,7 @@ VALUES [(:queue, :kind, :arrival_group, :group, :old_admission, :new_admission, 
     :count, :mark, :id, :header, :data),];
 
 -- name: journal_jobs_lock
+-- This query and the next two read what is needed to write entries about the given jobs.
 -- params: seqs
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
@@ -54,7 +57,8 @@ ORDER BY latest;
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET available_at = :available_at WHERE seq IN (:seqs);
 
 -- fragment: entry_details
--- Large data is left out, because the entry may not fit into the caller's limit.
+-- Large data is left out, because the entry may not fit into the caller's size limit.
+-- journal_data_get fetches it if it does.
 old_admission, new_admission, event, reason, job_count, mark, job_id, header,
 IF(OCTET_LENGTH(data) <= {MAX_INLINE_BYTES}, data, NULL) AS small_data,
 OCTET_LENGTH(data) AS data_size
@@ -76,6 +80,7 @@ UNION ALL
 SELECT seq, data FROM jobqueue_journal FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
 -- name: journal_delete
--- A range would also cover entries that are not committed yet, and would wait for them.
+-- Deletes processed entries by a list of keys. A range would also cover entries that are not
+-- committed yet, and would wait for them.
 -- params: seqs
 DELETE entry FROM jobqueue_journal entry FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);

@@ -11,7 +11,10 @@
 -- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: claim_take
--- The row lock makes this statement wait for a commit that is in progress.
+-- Stores :claim, a number that identifies the caller's claim, if the previous one has expired or
+-- :force is set. The second assignment sees the result of the first. The caller learns from
+-- keys_get whether it succeeded. The row lock makes this statement wait for a commit that is in
+-- progress.
 -- params: queue, claim, duration, force
 INSERT INTO jobqueue_coordinator (queue, claim, claimed_until)
 VALUES (:queue, :claim, {now} + :duration)
@@ -19,11 +22,13 @@ ON DUPLICATE KEY UPDATE claim = IF(:force OR claimed_until <= {now}, :claim, cla
     claimed_until = IF(claim = :claim, {now} + :duration, claimed_until);
 
 -- name: claim_release
+-- Also stores when the coordinator must next run. Matches no row if the claim was lost.
 -- params: queue, claim, wake_at, flags
 UPDATE jobqueue_coordinator SET claim = 0, claimed_until = 0, wake_at = :wake_at, flags = :flags
 WHERE queue = :queue AND claim = :claim;
 
 -- name: commit_status
+-- Returns the time, and whether the queue has job events that the coordinator has yet to process.
 -- params: queue
 SELECT {now}, {has_journal(:queue)};
 
@@ -82,13 +87,15 @@ SELECT 0, 0 FROM DUAL WHERE FALSE
 )];
 
 -- name: blocked_lock
+-- Locks those jobs from first_blocked_get that are still blocked and not locked elsewhere.
 -- params: seqs, queue
 SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker = {STATE_BLOCKED} AND queue = :queue ORDER BY seq
 FOR UPDATE SKIP LOCKED;
 
 -- name: blocked_admit
--- Clearing the lowest bit of the rank puts the jobs ahead of others of the same priority.
+-- Makes the jobs ready. :flags says how they count against the limits. Jobs are delivered in the
+-- order of their rank, and clearing its lowest bit puts them ahead of others of the same priority.
 -- params: seqs, flags
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags,

@@ -10,11 +10,14 @@
 -- ../schema.sql the columns.
 
 -- fragment: peeked_columns
+-- A blocked job's block_key is its lane's name and a zero byte. Without that byte, the job sorts
+-- ahead of the rest of the lane (goes_first).
 id, name, header, group_name, admission,
 failures OR crashes OR releases OR suspensions AS was_attempted, enqueued_at,
 block_key = group_name AS goes_first, `rank`, available_at, seq
 
 -- fragment: first_jobs_of_lanes(body)
+-- Returns the first :limits blocked jobs of each of :lanes, labelled with its element of :indexes.
 SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
     SELECT CAST(:indexes AS SIGNED), {peeked_columns}, {body}
@@ -33,7 +36,8 @@ SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 {first_jobs_of_lanes(body)};
 
 -- name: admitted_peek
--- Returns jobs that are admitted but not reserved yet. A rank encodes a priority.
+-- Returns jobs that are admitted but not reserved yet, for each of :ranks in turn. Each priority
+-- has two ranks: an even one for admitted jobs, and an odd one for all others.
 -- params: queue, ranks, limit
 SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE FALSE
 [ UNION ALL (

@@ -11,7 +11,7 @@
 -- name: worker_add
 -- The key is the time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT
 -- would restart at 1 after TRUNCATE and collide with the job states, which share
--- jobqueue_job.state_or_worker with these keys.
+-- jobqueue_job.state_or_worker with these keys. LAST_INSERT_ID() passes the key to the client.
 -- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 INSERT INTO jobqueue_worker
 SET worker = LAST_INSERT_ID(
@@ -36,6 +36,8 @@ WHERE id = :id
 {renew};
 
 -- name: worker_renew_unless_rescued
+-- The usual heartbeat. If it matches no row, lease.c finds out why with worker_lock, and then uses
+-- worker_renew or worker_add.
 -- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 {renew} AND rescued = 0;
 
@@ -48,6 +50,7 @@ UPDATE jobqueue_worker SET lease_expires_at = {now} + :lease, lease = :lease WHE
 SELECT rescued FROM jobqueue_worker WHERE id = :id FOR UPDATE;
 
 -- name: renewal_result
+-- Returns the time, the number of jobs that the worker has reserved, and the control version.
 -- params: id
 SELECT {now},
     (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
@@ -59,6 +62,8 @@ SELECT {now},
 DELETE FROM jobqueue_worker WHERE id = :id AND NOT {has_jobs(jobqueue_worker)};
 
 -- name: worker_reservations
+-- Lists a worker's reserved jobs. The fifth column says whether a limit or workflow must be told of
+-- the job's outcome.
 -- params: id
 SELECT j.id, j.queue, j.seq, j.nonce, j.group_name IS NOT NULL OR j.journaled, j.cancel
 FROM jobqueue_worker w
@@ -66,6 +71,8 @@ STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state) ON j.state_or_work
 WHERE w.id = :id ORDER BY j.seq;
 
 -- name: workers_list
+-- Lists the workers that are alive or still have jobs. The last two columns count their started and
+-- their reserved jobs. `running` has :token_size bytes for each job.
 -- params: token_size
 SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid, w.processes,
     w.started_at, w.lease_expires_at, w.lease, OCTET_LENGTH(w.running) DIV :token_size,

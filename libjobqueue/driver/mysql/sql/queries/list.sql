@@ -30,6 +30,7 @@ END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_b
     IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
 
 -- fragment: join_live_worker
+-- `w` is NULL unless a worker with a valid lease has reserved the job.
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
 
 -- name: job_find
@@ -69,7 +70,7 @@ ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
 (available_at > :after_time OR (available_at = :after_time AND seq > :after_seq))
 
 -- fragment: next_in_delivery_order
--- Ends a WHERE clause.
+-- Ends a WHERE clause, and selects the next page in the order in which workers would get the jobs.
 (`rank` > :after_rank OR (`rank` = :after_rank AND {is_after_cursor}))
 ORDER BY `rank`, available_at, seq LIMIT :limit
 
@@ -111,6 +112,8 @@ FROM (
  ORDER BY available_at, seq LIMIT :limit)
 
 -- name: page_from_delayed
+-- Lists delayed jobs by due time, including those that wait for a unique key (successors). The ten
+-- odd ranks are the ten priorities. Only jobs that a limit has let through have even ones.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
     {delayed_of_rank(1)} UNION ALL {delayed_of_rank(3)} UNION ALL
@@ -125,10 +128,14 @@ FROM (
 ) page {join_page_jobs};
 
 -- fragment: cursor_block_key
+-- Blocked jobs wait for a limit of their group. They are sorted by block_key first: the group's
+-- name and a zero byte, or the name alone for a job that goes ahead of its group. The cursor
+-- records the zero byte by adding RANKS (the number of ranks) to the rank. This rebuilds the
+-- cursor's block_key.
 CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
 
 -- fragment: page_from_blocked(condition)
--- The sort rank is the rank, plus RANKS unless the job goes ahead of the rest of its group.
+-- Selects the jobs whose (block_key, rank, available_at, seq) is greater than the cursor's.
 FROM (
     SELECT seq, `rank` + IF(RIGHT(block_key, 1) = X'00', {RANKS}, 0) AS sort_rank,
         available_at AS sort_time, seq AS sort_seq
@@ -148,6 +155,8 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 {page_from_blocked(TRUE)};
 
 -- name: page_from_blocked_in_group
+-- The cursor starts at the group, so only an upper bound is needed. It includes the jobs whose
+-- group name the limits have extended with LANE_SEPARATOR and a suffix.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group, group
 {page_from_blocked(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};
@@ -178,8 +187,9 @@ FROM (
 ) page {join_page_jobs};
 
 -- fragment: dead(index, condition, time)
--- `time` is the column by which `index` sorts dead jobs. The sort key is negated to list the newest
--- job first.
+-- Selects a page of dead jobs. `time` is the column by which `index` sorts dead jobs. The sort key
+-- is negated to list the newest job first. :reason is 0 for all jobs, one particular reason, or
+-- REASON_ANY_FAILURE for all but cancelled jobs.
 (SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
  FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition}
@@ -189,6 +199,7 @@ FROM (
  ORDER BY {time} DESC, seq DESC LIMIT :limit)
 
 -- name: page_from_dead
+-- Failed and cancelled jobs are in separate parts of the index, so each part is read on its own.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 FROM (
     {dead(jobqueue_job_queue, :reason <> {REASON_CANCELLED}

@@ -5,16 +5,19 @@
 -- a crash if the job was running. Otherwise it is a stall, which uses up no attempt. `due` is the
 -- due time of a delayed job, or the expiry time of a done job. jobqueue_expiry holds the expiry
 -- times of dead jobs. A reserved job has its worker's key in state_or_worker.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- How long a worker's record is kept after its lease has expired.
 -- constant: WORKER_RETENTION_MS = 3600000
 
 -- fragment: is_due(state)
+-- Selects and locks the due jobs of a state, skipping those that are locked or have just changed.
 due_state = {state} AND due BETWEEN 0 AND :now
     AND {try_lock(latest.due_state = {state} AND latest.due = candidate.due)}
 
 -- The queries named *_lock that take :now and :limit return a key, and whether changing that row
--- must be reported in the coordinator's journal.
+-- must be reported in the journal, the table of job events that limits, batches and chains read.
 
 -- name: due_jobs_lock
 -- params: now, limit
@@ -34,6 +37,8 @@ WHERE {is_due({STATE_DONE})}
 ORDER BY due, seq LIMIT :limit;
 
 -- name: expiries_lock
+-- Locks due expiry rows together with their jobs. A row whose job is gone is returned too, so that
+-- it gets deleted.
 -- params: now, limit
 SELECT seq, (SELECT j.journaled FROM jobqueue_job j WHERE j.seq = candidate.seq)
 FROM jobqueue_expiry candidate

@@ -8,7 +8,8 @@
 -- {now} for the server's clock, and ../schema.sql describes the columns.
 
 -- name: insert_jobs
--- :at is an absolute due time, or 0 to use :delay.
+-- :at is an absolute due time, or 0 to use :delay. A due job that has a group starts as blocked: it
+-- waits for the group's limits, and block_key sorts it with the rest of that group.
 --
 -- To save a round trip, the INSERT also validates that the client knows the current queue
 -- capacities and that the server is not a replica. If not, it fails on purpose by setting the state
@@ -66,8 +67,9 @@ INSERT INTO jobqueue_job (
 (IF(state_or_worker = {STATE_DONE}, due, keep_until) <= {now} IS TRUE)
 
 -- name: id_lookup
--- Returns no row if the id is unused, the seq of an expired job, or 0 for any other job. The second
--- column tells whether deleting the job must be reported in the journal.
+-- Returns no row if the id is unused, the primary key of an expired job, or 0 for any other job.
+-- The second column tells whether deleting the job must be reported to its batch or chain
+-- (journal.c).
 -- params: id
 SELECT IF({is_expired}, seq, 0) AS expired_seq,
     journaled AND state_or_worker = {STATE_DEAD} AS uses_journal

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Configuring the session, inspecting the server and the schema, and calling the stored routines.
--- The statements with printf placeholders are formatted in C and not prepared.
+-- Statements that configure the session, inspect the server and migrate the schema. Those with
+-- printf placeholders are formatted in C and not prepared.
+--
+-- The statements named tx_* run on the application's own connection, in its transaction
+-- (tx_statement.c). In them, `~` stands for the quoted database name. common.sql explains the rest
+-- of the notation.
 
 -- name: session_configure
 -- Overrides the server defaults that would change the behavior of the driver's statements.
@@ -16,7 +20,8 @@ SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBST
 SET SESSION innodb_snapshot_isolation = OFF;
 
 -- name: short_transaction_begin
--- These two start and commit a transaction, and change wait_timeout in the same round trips.
+-- Starts a transaction with a short idle timeout, so that a frozen client cannot keep its locks.
+-- Switching autocommit instead of using BEGIN and COMMIT sets the timeout in the same round trip.
 SET SESSION autocommit = 0, wait_timeout = %d;
 
 -- name: short_transaction_commit
@@ -29,8 +34,9 @@ SELECT COUNT(*) FROM information_schema.processlist WHERE id = %lld;
 ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_version=%d';
 
 -- name: server_info
--- The last two columns are the rest of the table comment after each version's name. The driver
--- reads the number at the start, and takes NULL and any other text as 0.
+-- The third column identifies the server. The last two extract the versions that schema_version_set
+-- has stored. Each is the rest of the comment, of which the driver reads the leading number, or 0
+-- if there is none.
 SELECT @@max_allowed_packet, CONNECTION_ID(),
     CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)),
     SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1),
@@ -85,11 +91,12 @@ SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
 (1 + CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir))))
 
 -- fragment: is_expected_database
+-- A NULL parameter skips the check.
 IFNULL(? = {database_id}, TRUE)
 
 -- name: tx_push_with_function
--- In the statements for the application's transaction, `~` stands for the quoted database name.
--- LIMIT makes the server materialize the derived table, so the function runs only once.
+-- Pushes a job, and splits the function's reply "RESULT ID" into two columns. LIMIT makes the
+-- server materialize the derived table, so the function runs only once.
 SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
     CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
 FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
@@ -101,8 +108,9 @@ CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {is_expected_data
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);
 
--- The remaining statements are those of jobq_tx_dialect, which describes them. Binary values arrive
--- as text of the form \x0a1b, which UNHEX(SUBSTRING(?, 3)) decodes.
+-- The remaining statements (jobq_tx_dialect) create batches and chains, whose state is in the
+-- key-value table jobqueue_kv. Binary values arrive as text of the form \x0a1b, which
+-- UNHEX(SUBSTRING(?, 3)) decodes.
 
 -- name: tx_database_get
 SELECT {database_id} AS id, SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS version,
@@ -114,7 +122,8 @@ WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
 SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
 
 -- name: tx_size_get
--- Cancelled jobs occupy no capacity.
+-- Counts the jobs that occupy a queue's capacity: all but done and cancelled ones. MIN(queue) hands
+-- the name to the subquery, because the parameter is bound only once.
 SELECT total - (SELECT COUNT(*) FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_queue)
     WHERE queue = counted.queue_name AND died_at > 0 AND reason = {REASON_CANCELLED})
 FROM (
@@ -129,26 +138,31 @@ FROM (
 SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = UNHEX(SUBSTRING(?, 3));
 
 -- name: tx_key_get_latest
--- The key exists, so this locks no gap.
+-- Reads the current value, whatever the transaction's snapshot is. It follows tx_key_swap, so the
+-- key exists and no gap is locked.
 SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = UNHEX(SUBSTRING(?, 3))
 LOCK IN SHARE MODE;
 
 -- name: tx_keys_add
+-- The caller appends one tx_keys_add_row for each key.
 INSERT INTO ~.jobqueue_kv (queue, name, value) VALUES;
 
 -- name: tx_keys_add_row
 (?, UNHEX(SUBSTRING(?, 3)), UNHEX(SUBSTRING(?, 3)));
 
 -- name: tx_key_swap
+-- Compare and swap: writes the value if the key is new, or if its value equals the last parameter.
 INSERT INTO ~.jobqueue_kv (queue, name, value)
 VALUES (?, UNHEX(SUBSTRING(?, 3)), UNHEX(SUBSTRING(?, 3)))
 ON DUPLICATE KEY UPDATE value = IF(value = UNHEX(SUBSTRING(?, 3)), VALUES(value), value);
 
 -- name: tx_message_add
+-- Leaves a message, such as a push or a signal, that a worker carries out after the commit.
 INSERT INTO ~.jobqueue_journal (queue, kind, mark, job_id, data)
 VALUES (?, {JOURNAL_MESSAGE}, {now}, ?, UNHEX(SUBSTRING(?, 3)));
 
 -- name: tx_job_queue_get
+-- Finds the queue of a job that is not done, or whose push is still such a message.
 SELECT CONVERT(queue USING utf8mb4) AS queue, state_or_worker = {STATE_DEAD} AS is_dead
 FROM ~.jobqueue_job WHERE id = ? AND state_or_worker <> {STATE_DONE}
 UNION ALL

@@ -9,16 +9,18 @@
 -- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: complete_list
--- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
--- must pass their unique key to a successor, or that have attachments, are excluded.
+-- Deletes completed jobs. A nonce is unique to a delivery, so matching separate lists of seqs and
+-- nonces is safe. Jobs that have a successor or attachments (saved progress) need more work, and
+-- are left for settle.c to handle one by one.
 -- params: worker, seqs, nonces
 DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker AND has_successor = 0
     AND has_attachments = 0;
 
 -- fragment: jobs_locked_nowait
--- DELETE and UPDATE have no NOWAIT, so a subquery takes the locks first. The LIMIT, which no batch
--- reaches, keeps the server from merging the subquery into the statement.
+-- Selects the worker's jobs, and fails at once if one is locked. DELETE and UPDATE have no NOWAIT,
+-- so a subquery takes the locks first. The LIMIT, which no batch reaches, keeps the server from
+-- merging the subquery into the statement.
 (SELECT seq AS locked_seq FROM jobqueue_job FORCE INDEX (PRIMARY)
  WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker
  LIMIT 1000000 FOR UPDATE NOWAIT) locked
@@ -29,7 +31,8 @@ STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = locked_seq
 DELETE j FROM {jobs_locked_nowait} WHERE has_successor = 0 AND has_attachments = 0;
 
 -- name: complete_range
--- Without the LIMIT, the server would also lock the next row, which may belong to another worker.
+-- Like complete_list, for consecutive jobs that were reserved together. Without the LIMIT, the
+-- server would also lock the next row, which may belong to another worker.
 -- params: worker, first, last, nonce_base, count
 DELETE FROM jobqueue_job
 WHERE seq BETWEEN :first AND :last AND nonce = seq + :nonce_base AND state_or_worker = :worker
@@ -50,6 +53,8 @@ WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
 UPDATE {jobs_locked_nowait} SET {requeue}, nonce = 0;
 
 -- name: settled_jobs_lock
+-- Locks and reads jobs, so that settle.c can check their worker and nonce. The statements below
+-- rely on that check.
 -- params: seqs
 SELECT seq, state_or_worker, nonce, history, IF(has_successor, unique_key, NULL), cancel,
     has_attachments, awaited IS NOT NULL, {journal_columns}
@@ -73,7 +78,8 @@ suspensions = :suspensions
 -- include parameters that they do not use.
 
 -- name: jobs_start
--- Records the start of jobs that count against a limit (admission is not 0).
+-- Records the start of jobs that count against a concurrency or rate limit. `admission` has flags
+-- that say how a job counts, and is 0 if it does not.
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (:seqs);
@@ -117,6 +123,8 @@ WHERE seq IN (:seqs);
 
 -- name: jobs_retry
 -- Schedules the next run. A job of a strictly ordered group keeps its turn (ADMISSION_ORDERED).
+-- With :awaits, the job keeps waiting for the signal or child job in `awaited`, which can end the
+-- delay early.
 -- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
 -- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
 -- params: awaits

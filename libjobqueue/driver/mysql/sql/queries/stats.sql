@@ -17,7 +17,9 @@ jobqueue_worker w STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state)
     ON j.state_or_worker = w.worker AND j.queue = :queue
 
 -- name: counts
--- Jobs that are due and jobs whose lease has expired count as ready.
+-- Counts a queue's jobs by state. Delayed jobs that are due count as ready. So do jobs whose lease
+-- has expired, which are all reserved jobs minus those with a valid lease (`leased`). Blocked jobs
+-- are those that wait for a limit.
 -- params: server_start, queue
 SELECT {now} AS now_ms,
     (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}))
@@ -38,7 +40,8 @@ FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {n
 
 -- name: backlog_page
 -- Counts up to :limit jobs after a position in the index, and returns the count and the last job's
--- position. The comparison is written out, because (a, b) > (x, y) would not use the index.
+-- position. The comparison is written out, because (a, b) > (x, y) would not use the index. :lane
+-- is the position's block_key, which sorts blocked jobs by group.
 -- params: queue, state, limit, lane, rank, time, seq
 SELECT COUNT(*) OVER (), page.* FROM (
     SELECT block_key, `rank`, available_at, seq FROM {queue_jobs} AND state_or_worker = :state
@@ -48,7 +51,8 @@ SELECT COUNT(*) OVER (), page.* FROM (
 ) page ORDER BY block_key DESC, `rank` DESC, available_at DESC, seq DESC LIMIT 1;
 
 -- name: backlog_other
--- Counts the unfinished jobs that backlog_page does not cover.
+-- Counts the unfinished jobs that backlog_page does not cover. They form a single page, so the
+-- position is a dummy.
 -- params: queue
 SELECT COUNT(*), '', 0, 0, 0 FROM {queue_jobs}
     AND (state_or_worker IN ({STATE_RESCUED}, {STATE_SUCCESSOR})
@@ -66,7 +70,8 @@ SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `
 {oldest_of({STATE_DELAYED}, {odd})} AND available_at <= {now}
 
 -- name: oldest_ready
--- Returns when the longest-waiting job became ready. Each of the ten priorities has two ranks.
+-- Returns when the longest-waiting job became ready. Each of the ten priorities has two ranks: an
+-- even one for jobs that a limit has let through, and an odd one for all others.
 -- params: server_start, queue
 SELECT MIN(ready_at) FROM (
     {oldest_of_ranks(0, 1)} UNION ALL {oldest_of_ranks(2, 3)} UNION ALL
@@ -79,8 +84,8 @@ SELECT MIN(ready_at) FROM (
 ) candidates;
 
 -- fragment: queues_after(distinct, limit)
--- The queues that have jobs, recent metrics, a capacity, or keys or journal entries of the
--- coordinator.
+-- The next queue names after :previous. A queue exists if it has jobs, recent metrics, a capacity,
+-- limits, schedules or workflows (jobqueue_kv), or unprocessed events (jobqueue_journal).
 (SELECT {distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue > :previous ORDER BY queue LIMIT {limit})
 UNION (SELECT {distinct} queue FROM jobqueue_activity FORCE INDEX (PRIMARY)
@@ -103,5 +108,7 @@ ORDER BY queue LIMIT {limit}
 {queues_after(DISTINCT, 500)};
 
 -- name: deferred_queues
+-- The queues in which an application's transaction has left a push or signal that a worker has yet
+-- to carry out.
 SELECT DISTINCT queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_job)
 WHERE kind = {JOURNAL_MESSAGE} AND job_id IS NOT NULL;

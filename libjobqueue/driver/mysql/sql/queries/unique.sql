@@ -9,7 +9,9 @@
 -- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: key_jobs_get
--- The owner and the successor of a key. The last column is how long the job has been ready.
+-- The owner and the successor of a key. The last column is how long the job has been ready. It is
+-- negative for a job that is not due, and 0 for a successor or a blocked or reserved job, which are
+-- the states from STATE_SUCCESSOR up.
 -- params: queue, key
 SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL, has_attachments,
     IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
@@ -18,14 +20,16 @@ WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_S
 ORDER BY key_state;
 
 -- name: key_owner_lock
--- Returns whether the owner has started: it is reserved, or has stored steps or signals.
+-- Locks the owner, and returns whether it has started: it is reserved, or has attachments (saved
+-- progress or signals).
 -- params: seq, queue
 SELECT state_or_worker >= {FIRST_WORKER} OR has_attachments
 FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq = :seq AND queue = :queue AND key_state = {KEY_OWNER} FOR UPDATE;
 
 -- name: insert_successor
--- Like insert_jobs in push.sql, this fails on a NULL state if the client's capacities are stale.
+-- If the client's cache of queue capacities is stale, this fails on purpose by setting the state to
+-- NULL. The client then reloads the cache and tries again.
 -- params: id, queue, name, version, rank, key, header, body, capacity_version, at, delay
 -- params: group, journaled, tracked, dedup_ms
 INSERT INTO jobqueue_job
@@ -49,9 +53,10 @@ available_at = GREATEST({now}, LEAST(
     IF(:max_wait > 0, enqueued_at + :max_wait, {MAX_BIGINT}))),
 group_name = :group, admission = 0, {reset_counters}
 
--- Changing a job that has a group or attachments takes further statements, and the job may have got
--- either since the caller looked it up. The next three statements therefore skip such a job, unless
--- :uses_journal or :deletes_attachments says that the caller will run those statements.
+-- If a job has a group, the caller must report its change to the group's limits (journal.c). If a
+-- replaced job has attachments, the caller must delete them. The job may have got either since the
+-- caller looked it up, so the UPDATEs below skip such a job unless :uses_journal or
+-- :deletes_attachments says that the caller is prepared for it.
 
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.

@@ -3,6 +3,8 @@
 -- Completes a reserved job in the caller's transaction. Returns no result set. Fails with SQLSTATE
 -- 45000 if the worker has lost the job. p_seq is the job's primary key, and p_nonce is the random
 -- number that identifies its reservation.
+--
+-- ../schema.sql describes the columns, and ../queries/common.sql the names in braces.
 CREATE PROCEDURE jobqueue_done(
     p_seq BIGINT,
     p_nonce BIGINT,
@@ -10,6 +12,8 @@ CREATE PROCEDURE jobqueue_done(
     p_keep_ms BIGINT,
     p_result LONGBLOB,
     p_history_entry LONGBLOB,
+    -- Whether a retained job loses its body and attachments (saved progress), because it is kept
+    -- only to detect a repeated push of its id.
     p_drop_body BOOLEAN
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
@@ -33,6 +37,7 @@ BEGIN
 
     CALL jobqueue_begin(v_own_transaction);
 
+    -- Lock the job. If the reservation no longer exists, the variables stay NULL.
     SELECT has_successor, queue, unique_key, history, group_name, admission, journaled,
         IF(journaled, id, NULL), IF(journaled, header, NULL), has_attachments
     INTO v_has_successor, v_queue, v_key, v_history, v_group, v_admission, v_journaled, v_id,
@@ -45,7 +50,7 @@ BEGIN
     END IF;
 
     -- Append to the history, and drop its oldest entry if it is full. Each entry is prefixed with
-    -- its length in four bytes.
+    -- its length in four bytes. The loop counts the entries and finds the offset of the second.
     IF p_keep_ms > 0 AND p_history_entry IS NOT NULL THEN
         WHILE v_offset <= LENGTH(v_history) DO
             SET v_offset = v_offset + 4 + CONV(HEX(SUBSTRING(v_history, v_offset, 4)), 16, 10),
@@ -74,7 +79,8 @@ BEGIN
         DELETE FROM jobqueue_job WHERE seq = p_seq;
     END IF;
 
-    -- Pass the unique key to the job that waits for it (the successor).
+    -- Pass the unique key to the job that waits for it (the successor). If that job is due and has
+    -- a group, it becomes blocked, that is, it waits for the group's limits.
     IF v_has_successor THEN
         SELECT group_name, `rank`, available_at,
             CASE WHEN available_at > v_now THEN {STATE_DELAYED}
@@ -84,7 +90,10 @@ BEGIN
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR}
         FOR UPDATE;
     END IF;
-    -- Keep the group's order if the clock has stepped back, as store_job.sql does.
+    -- If the clock was set back, the group has blocked jobs with a time in the future. The
+    -- successor takes the latest such time so as not to overtake them. This is skipped under
+    -- SERIALIZABLE, where the read would block other pushes. MariaDB executes only the first
+    -- versioned comment, and MySQL only the second.
     IF v_successor_state = {STATE_BLOCKED} AND
         /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
     THEN
@@ -103,8 +112,10 @@ BEGIN
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR};
     END IF;
 
-    -- Report the changes to the coordinator, which applies limits and advances flows. These inserts
-    -- lock no row that another transaction needs.
+    -- Write events for the code that applies limits and advances batches and chains. The first says
+    -- that a job has ended that counted against a limit (admission) or whose end is awaited
+    -- (journaled). The second says that the successor is blocked. These inserts lock no row that
+    -- another transaction needs.
     IF v_admission <> 0 OR v_journaled THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes a job atomically, in the caller's transaction if there is one, and returns one row: id and
--- result. store_job.sql describes the parameters and the results. Unless p_is_expected_database is
--- true, it does nothing and returns no row.
+-- Pushes a job atomically, in the caller's transaction if there is one, and returns one row: the
+-- id, and 'stored', 'duplicate' or 'full'. store_job.sql describes the parameters.
+--
+-- The calling statement computes p_is_expected_database, which is false if the application's
+-- connection leads to another database than the workers use. The procedure then does nothing and
+-- returns no row.
 CREATE PROCEDURE jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
     p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,

@@ -4,7 +4,10 @@
 -- push_procedure.sql, which make the push atomic. Because a function calls this procedure, it must
 -- neither control transactions nor return a result set.
 --
--- The job has no unique key: a push with a key is deferred, or uses the store's own connection.
+-- The journal is a table of events for the coordinator, the code in the workers that applies limits
+-- and advances batches and chains. A deferred push only leaves a message there, from which the
+-- coordinator pushes the job after the commit. A push with a unique key is always deferred or uses
+-- the store's own connection, so there is no parameter for a key.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
@@ -15,7 +18,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_delay_ms BIGINT,
     -- An absolute time that overrides p_delay_ms, or 0.
     p_at BIGINT,
-    -- The job's group or NULL. A job in a group is blocked until the coordinator admits it.
+    -- The job's group or NULL. A job in a group is blocked until the group's limits let it run.
     p_group VARBINARY(128),
     -- Whether the end of the job is reported in the coordinator's journal.
     p_journaled BOOLEAN,
@@ -40,7 +43,7 @@ store: BEGIN
     DECLARE v_due BIGINT DEFAULT IF(v_state = {STATE_DELAYED}, v_available_at, NULL);
     DECLARE v_block_key VARBINARY(129)
         DEFAULT IF(v_state = {STATE_BLOCKED}, CONCAT(p_group, X'00'), X'');
-    -- The row that has the same id.
+    -- The existing job that has the same id. v_seq is its primary key, or NULL if there is none.
     DECLARE v_seq, v_snapshot_seq, v_old_keep_until, v_old_expires_at BIGINT;
     DECLARE v_old_needs_entry, v_old_has_attachments BOOLEAN;
     DECLARE v_old_queue, v_old_group VARBINARY({LANE_MAX});
@@ -67,6 +70,8 @@ store: BEGIN
     INTO v_seq, v_old_keep_until, v_old_expires_at
     FROM jobqueue_job WHERE id = p_id;
     IF v_old_expires_at <= v_now THEN
+        -- That read came from the snapshot. Read the row again with a lock, which leaves v_seq NULL
+        -- if the job has been deleted since.
         SET v_snapshot_seq = v_seq, v_seq = NULL;
         IF v_old_keep_until IS NOT NULL THEN
             SELECT keep_until INTO v_old_keep_until
@@ -103,16 +108,17 @@ store: BEGIN
                 {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},
                 {STATE_BLOCKED}));
         END IF;
-        -- A journaled job belongs to a flow, whose creator has checked the capacity.
+        -- A journaled job belongs to a batch or chain, whose creator has checked the capacity.
         IF v_remaining <= 0 AND NOT p_journaled THEN
             SET p_result = 'full';
             LEAVE store;
         END IF;
     END IF;
 
-    -- A blocked job is in the future only if the clock has stepped back. This job must not overtake
-    -- it. In a serializable transaction the read would lock the end of the group. MariaDB executes
-    -- only the first versioned comment, and MySQL only the second.
+    -- If the clock was set back, the group has blocked jobs with a time in the future. This job
+    -- takes the latest such time so as not to overtake them. That is skipped under SERIALIZABLE,
+    -- where the read would block other pushes. MariaDB executes only the first versioned comment,
+    -- and MySQL only the second.
     IF v_state = {STATE_BLOCKED} AND
         /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
     THEN
@@ -152,7 +158,7 @@ store: BEGIN
         INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
     END IF;
 
-    -- Report the changes to the coordinator, which applies limits and advances flows.
+    -- Tell the coordinator that the overwritten dead job is gone, and that the new job is blocked.
     IF v_old_needs_entry THEN
         INSERT INTO jobqueue_journal
         SET queue = v_old_queue, kind = {JOURNAL_CHANGE}, group_name = v_old_group,
