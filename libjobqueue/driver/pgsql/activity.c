@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
- * record metrics and recent jobs for the dashboard. An entry (jobq_activity) is identified by its
- * kind, queue, time and label. Each has a weight of at least 1, and the amount to read or keep is
- * given as a total weight. Each operation calls a stored function in sql/functions/activity.sql.
+ * record metrics and recent jobs for the dashboard. Each operation calls a stored function in
+ * sql/functions/activity.sql.
+ *
+ * An entry is identified by its kind, queue, time and label (such as a job name). It has four
+ * counters (sums), a maximum (peak) and opaque data. Its weight is what it counts towards the size
+ * limit of the log: usually 1, and more for an entry that holds many jobs. The amount to read or
+ * keep is given as a total weight.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
@@ -23,6 +27,8 @@ int jobq__pgsql_add_activity(void *store, const jobq_activity *entries, size_t c
     jobq__pgsql_add_array(&args, PG_BYTEA, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_slice(&args, entries[i].data);
+
+    /* The integers of all entries share one array. */
     jobq__pgsql_add_array(&args, PG_INT8, count * NUMBERS_PER_ENTRY);
     for (size_t i = 0; i < count; i++) {
         jobq__pgsql_append_int(&args, entries[i].kind);
@@ -55,6 +61,7 @@ int jobq__pgsql_read_activity(void *store, jobq_activity_range *range)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_activity(&rows.base, range));
 }
 
+/* Deletes the queue's entries that are outside the range, and some expired ones of any queue. */
 int jobq__pgsql_trim_activity(void *store, const jobq_activity_range *range)
 {
     pgsql_params args = {0};

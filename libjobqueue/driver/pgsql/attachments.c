@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments (sql/functions/attachments.sql).
+ * Changes and reads a job's attachments with one call of the stored function in
+ * sql/functions/attachments.sql.
  *
- * Attachments are named values that are stored with a job, such as the results of its steps.
- * jobq_attachments describes the parameters.
+ * Attachments are named values that are stored with a job, such as the saved results of its
+ * handler's steps. A job can also wait until a certain key is written (`awaited`), which is how it
+ * receives a signal.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 
 enum { COLUMN_RESULT, COLUMN_NOW, COLUMN_KEY, COLUMN_VALUE };
 
-/* The first row is a summary, and the attachments follow it. */
+/* Sets the output fields of `params`. The first row has the result code, the server's time and the
+ * value of the awaited key. Each further row is an attachment. */
 static int read_result(const PGresult *res, jobq_attachments *params)
 {
     const int count = PQntuples(res) - 1;
@@ -46,6 +49,8 @@ int jobq__pgsql_attachments(void *store, jobq_attachments *params)
 
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_text(&args, params->id);
+    /* A worker proves that it still has the job with its lease token: the job's primary key (seq)
+     * and the random number of the reservation (nonce). */
     jobq__pgsql_add_text(&args, params->worker);
     jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
     jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));

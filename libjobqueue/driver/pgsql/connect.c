@@ -6,6 +6,9 @@
  * Behind a transaction pooler it uses no session state, that is, no prepared statements and no
  * LISTEN. It assumes a pooler if `listen=false` is set, or if the process id from the connection
  * handshake differs from pg_backend_pid().
+ *
+ * Every operation runs between jobq__pgsql_enter() and jobq__pgsql_leave(). Code that finds the
+ * connection unusable sets store->broken, and jobq__pgsql_leave() then closes it.
  */
 #include <poll.h>
 #include <time.h>
@@ -21,6 +24,8 @@ void jobq__pgsql_restart_deadline(pgsql_store *store)
     store->deadline_us = jobq__clock_mono_us() + store->read_timeout_ms * 1000;
 }
 
+/* Closes the connection, and forgets all state that depends on the session or the server:
+ * notifications, prepared statements and the remembered index positions (marks). */
 void jobq__pgsql_disconnect(pgsql_store *store)
 {
     PQfinish(store->conn);
@@ -42,6 +47,7 @@ static int init_session(pgsql_store *store)
     int64_t row[COLUMNS];
     int rc;
 
+    /* The query sets the search path only if this is the session's process id. 0 never is. */
     jobq__pgsql_add_int(&args, store->config->listen ? PQbackendPID(store->conn) : 0);
     store->pooled = true; /* assumed until the result arrives */
     rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
@@ -53,8 +59,9 @@ static int init_session(pgsql_store *store)
     return 0;
 }
 
-/* Terminates the backend of an abandoned call. Otherwise that call could still reserve jobs after
- * the worker has asked the server which jobs it holds. */
+/* Terminates the server process (backend) of the previous connection, whose last call got no reply,
+ * and waits briefly for it to exit. Otherwise that call could still reserve jobs after the worker
+ * has asked the server which jobs it holds. Fails only if the new connection breaks. */
 static int terminate_lost_backend(pgsql_store *store)
 {
     const int64_t until_us = jobq__clock_mono_us() + TERMINATE_TIMEOUT_US;
@@ -105,7 +112,8 @@ static int connect_store(pgsql_store *store, bool may_create)
     return rc < 0 ? jobq__pgsql_leave(store, rc) : 0;
 }
 
-/* Input on an idle connection is either a notification or the server closing the connection. */
+/* Reads the pending input of an idle connection, which is either a notification or the server
+ * closing the connection. Returns true in the latter case. */
 static bool is_connection_closed(pgsql_store *store)
 {
     struct pollfd fd = {.fd = PQsocket(store->conn), .events = POLLIN};
@@ -118,7 +126,8 @@ static bool is_connection_closed(pgsql_store *store)
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
-/* `may_create` is set for an explicit migration, which may create the tables. */
+/* Connects if necessary, and starts the operation's timeout. `may_create` allows a new connection
+ * to create or upgrade the tables even if the option `migrate` is off. */
 static int enter(pgsql_store *store, bool may_create)
 {
     if (store->conn && is_connection_closed(store))
@@ -150,6 +159,9 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
     return rc;
 }
 
+/* Creates or upgrades the schema. config->migrate is set for the automatic call at a store's first
+ * use, which does nothing if the version is current. The caller clears it for `jobqueue migrate`,
+ * which also restores missing functions. */
 int jobq__pgsql_schema(void *handle)
 {
     pgsql_store *store = handle;
@@ -157,7 +169,7 @@ int jobq__pgsql_schema(void *handle)
 
     if (rc < 0)
         return rc;
-    if (store->config->migrate) /* automatic migration only compares versions */
+    if (store->config->migrate)
         rc = jobq__pgsql_check_schema(store, /* may_migrate */ true);
     else
         rc = jobq__pgsql_migrate(store);

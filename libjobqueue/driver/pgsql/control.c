@@ -6,6 +6,8 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
 
+/* Pauses, resumes or restarts according to control->action, and returns the current pauses in
+ * `control`. The empty queue name stands for all queues. `attribution` is stored with a pause. */
 int jobq__pgsql_control(void *store, jobq_control *control)
 {
     const bool read_only = control->action == JOBQ_CONTROL_READ;
@@ -22,7 +24,12 @@ int jobq__pgsql_control(void *store, jobq_control *control)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));
 }
 
-/* Each job has its own id, failure hook and retention. The other options are those of the first. */
+/* Cancels jobs, and sets each one's `result`. A waiting job becomes dead or is deleted. For a
+ * reserved job, a request to its worker is stored: a soft one asks the handler to stop, and a hard
+ * one forces it.
+ *
+ * The jobs differ only in their id, their retention (keep_ms) and the job that runs their `failed`
+ * callback (failure_hook). All other options are therefore read from the first. */
 int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 {
     const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
@@ -54,6 +61,8 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     return jobq__pgsql_free_rows(&rows, 0);
 }
 
+/* Deletes up to params->limit waiting jobs. keeps_attached spares those that have attachments, such
+ * as the saved results of a handler's steps. */
 int jobq__pgsql_clear(void *store, jobq_clear_params *params)
 {
     pgsql_params args = {0};

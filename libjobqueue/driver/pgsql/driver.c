@@ -37,6 +37,8 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         config->connect_timeout_ms > 0 ? config->connect_timeout_ms : DEFAULT_TIMEOUT_MS;
     store->read_timeout_ms =
         config->read_timeout_ms > 0 ? config->read_timeout_ms : DEFAULT_TIMEOUT_MS;
+    /* Identifies this handle among those that wait for notifications. It must not be negative,
+     * because the table `listener` gives negative keys another meaning. */
     store->listener_key = (int64_t)(jobq__rng_u64() >> 1);
     *store_out = store;
     return 0;

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: one call of the stored function in sql/functions/exchange.sql, which records the
- * outcomes of a worker's finished jobs (settle.c) and reserves its next jobs (reserve.c). The call
- * also carries the positions at which index scans start (marks, scan_start.c) and the notifications
- * that this worker has acted on (wakeups, wakeup.c).
+ * The exchange is a worker's main operation. In one call of the stored function in
+ * sql/functions/exchange.sql, it settles the worker's finished jobs, that is, stores their outcomes
+ * (settle.c), and reserves up to `want` new jobs (reserve.c).
+ *
+ * To save round trips, the call also carries:
+ * - marks: the positions at which the index scans start, to skip deleted rows (scan_start.c);
+ * - wakeups: the notifications of new jobs that this call responds to (wakeup.c);
+ * - the running list: the started jobs, which count as crashed if the worker dies.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
@@ -14,7 +18,9 @@
  * notify it (wait.c). */
 enum { LISTENER_LINGER_US = 1000000 };
 
-/* The first row of the result holds a summary, an array of integers. The reserved jobs follow. */
+/* Sets the output fields of `exchange`. The first row of the result holds a summary, and the
+ * reserved jobs follow. The summary is an array of integers that is consumed from left to right:
+ * five single values, each queue's status, each queue's scan result, and the accepted outcomes. */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
 {
@@ -40,16 +46,20 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     rc = jobq__pgsql_read_reserved(store, res, &summary, exchange, queue_count, nonce);
     if (rc < 0)
         return rc;
-    jobq__pgsql_record_exchange(store, exchange, (size_t)PQntuples(res) - 1 /* the summary row */,
-                                next_delayed_ms);
+    jobq__pgsql_prepare_next_wait(store, exchange, (size_t)PQntuples(res) - 1 /* the summary row */,
+                                  next_delayed_ms);
     return jobq__pgsql_read_settled(&summary, exchange);
 }
 
+/* Calls the stored function once. exchange->settled is set as soon as the outcomes are committed,
+ * so it can be true after an error. */
 static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 {
+    /* The queues are sent only if the caller wants their jobs or their status. */
     const size_t queue_count = exchange->want > 0 || exchange->status ? exchange->queue_count : 0;
     /* The worker must present this random number to acknowledge the jobs that it reserves now. */
     const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */);
+    const bool wants_jobs = exchange->want > 0 && queue_count > 0;
     const bool is_listener = store->listener_expires_us != 0;
     const bool deregister =
         is_listener && jobq__clock_mono_us() - store->wait_ended_us > LISTENER_LINGER_US;
@@ -67,10 +77,11 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_int(&args, (int64_t)exchange->want_rescued);
     jobq__pgsql_add_int(&args, (int64_t)exchange->want_bytes);
     jobq__pgsql_add_int(&args, nonce);
-    jobq__pgsql_add_int(&args, jobq__pgsql_due_mark(store));
+    jobq__pgsql_add_int(&args, jobq__pgsql_begin_due_scan(store));
     jobq__pgsql_add_optional_int(&args, is_listener, store->listener_key);
     jobq__pgsql_add_bool(&args, deregister);
-    jobq__pgsql_add_wakeups(store, &args, exchange->queues, exchange->want > 0 ? queue_count : 0);
+    jobq__pgsql_take_due_wakeups(store, &args, exchange->queues,
+                                 exchange->want > 0 ? queue_count : 0);
     jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
     jobq__pgsql_add_bool(&args, exchange->skip_locked);
 
@@ -85,11 +96,11 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     rc = read_result(store, res, exchange, queue_count, nonce);
     reserved_any = PQntuples(res) > 1;
     PQclear(res);
-    if (rc < 0 || reserved_any || exchange->want == 0 || queue_count == 0 ||
-        !exchange->want_skipped_locked)
+    if (rc < 0 || !wants_jobs || reserved_any || !exchange->want_skipped_locked)
         return rc;
 
-    /* Nothing was reserved, but another transaction may have locked ready jobs. */
+    /* Nothing was reserved, but the query skips jobs that another transaction has locked. The
+     * caller has asked whether there are any, so as not to mistake the queues for empty. */
     rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);
     if (exchange->skipped_locked)
         exchange->exhausted = false;
@@ -108,7 +119,7 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
     rc = try_exchange(store, exchange);
     if (rc == JOBQ_EINVAL && exchange->want > 0 && jobq__pgsql_last_error_is(unique_violation)) {
         /* A job has more than one row in the tables ready, rescued and reserved, and cannot be
-         * reserved twice. */
+         * reserved twice. Delete the surplus rows and try again. */
         pgsql_params args = {0};
 
         jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);
@@ -121,7 +132,7 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
     exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
                            exchange->settle_count > 0 &&
                            jobq__pgsql_last_error_is(lock_not_available);
-    if (rc < 0)
+    if (rc < 0) /* a failed call returns no jobs */
         jobq__sql_truncate_batch(exchange->out, before);
     return jobq__pgsql_leave(store, rc);
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes journal entries for kv.c, and encodes those that are to be deleted. The journal is the
- * table of job events for the coordinator, the code that applies limits and advances flows. Its
- * arrivals, which count the jobs that have begun to wait for a limit, are passed in a list of their
- * own. This file also decodes the status of a queue, which tells a worker when to run the
- * coordinator. The SQL is in sql/functions/journal.sql.
+ * Converts journal entries between their C and SQL forms for kv.c.
+ *
+ * The journal is a table of events, such as "this job has ended". The coordinator, the code that
+ * applies limits and advances chains and batches, reads the entries and deletes those that it has
+ * processed. Entries that say "so many jobs have begun to wait for a limit" are called arrivals,
+ * and are kept in a separate list. The SQL is in sql/functions/journal.sql.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -12,6 +13,8 @@
  * sequence number. */
 enum { POSITION_TXID, POSITION_SEQ, POSITION_PARTS };
 
+/* Reads an entry from a row of the stored function kv_read(), which packs the entry's integers into
+ * one array. Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
                             jobq_journal_entry *entry)
 {
@@ -32,12 +35,15 @@ bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
            jobq__pgsql_copy(res, row, PG_KV_HEADER, out, &entry->header);
 }
 
+/* Indexes the commit's two lists as if the arrivals followed the other entries. */
 static const jobq_journal_entry *entry_at(const jobq_kv_commit *commit, size_t index)
 {
     return index < commit->entry_count ? &commit->entries[index]
                                        : &commit->arrivals[index - commit->entry_count];
 }
 
+/* Adds three arrays that identify the entries to delete: their kinds, transaction ids and sequence
+ * numbers. */
 void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *commit)
 {
     const size_t count = commit->entry_count + commit->arrival_count;
@@ -52,6 +58,9 @@ void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *c
     }
 }
 
+/* Consumes the three integers that tell a worker when to run a queue's coordinator: the queue's
+ * flags (-1 if the server did not examine the queue), when the next run is due, and until when
+ * another process has locked it. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary)
 {
     const int64_t flags = jobq__pgsql_array_int(summary);

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The storage operations of a queue's coordinator. The coordinator is the code that applies limits,
- * fires schedules and advances flows (doc/internals/coordination.md). Each operation encodes its
- * parameters, calls one stored function (sql/functions/kv.sql, lanes.sql) and decodes the rows:
- * - kv_read takes the queue's claim, a lock that expires, and reads the coordinator's keys and its
- *   journal of job events.
- * - peek reads waiting jobs.
- * - kv_commit writes the keys, pushes jobs, moves jobs between waiting lines (lanes), admits those
- *   that may now run, and releases the claim.
+ * Stores the state of a queue's coordinator. The coordinator is the code that applies concurrency
+ * and rate limits, fires schedules and advances flows (chains, batches and graphs of jobs). One run
+ * of it makes these calls, each to a stored function in sql/functions/kv.sql or lanes.sql:
+ * 1. kv_read takes the queue's claim, a lock that expires. It reads keys and ranges of keys from
+ *    the coordinator's key-value table, and new job events (entries) from the journal table.
+ *    Entries that report jobs which have begun to wait for a limit (arrivals) form a separate list.
+ * 2. peek, if needed, reads the first jobs of some lanes. A lane is a line of jobs that wait for
+ *    the same limits.
+ * 3. kv_commit writes keys, deletes the processed entries, pushes jobs, moves jobs between lanes,
+ *    admits (makes ready) those that may now run, and releases the claim.
  *
  * A list of structs is sent as one array per field.
  */
@@ -67,7 +69,8 @@ static int read_key(const PGresult *res, int row, jobq_kv_read *read)
     return 0;
 }
 
-/* A list is allocated at its first row, and has room for all remaining rows of the result. */
+/* Counts this row and those after it. That is an upper bound for the length of a list that starts
+ * here, so each list needs only one allocation. */
 static size_t rows_left(const PGresult *res, int row)
 {
     return (size_t)(PQntuples(res) - row);
@@ -82,7 +85,7 @@ static int read_range_item(const PGresult *res, int row, jobq_kv_read *read)
     if (index >= read->range_count)
         return malformed_result("kv_read");
     range = &read->ranges[index];
-    if (PQgetisnull(res, row, PG_KV_NAME)) {
+    if (PQgetisnull(res, row, PG_KV_NAME)) { /* stands for a key beyond the range's limits */
         range->more = true;
         return 0;
     }
@@ -124,6 +127,8 @@ static int read_row(const PGresult *res, int row, jobq_kv_read *read)
     }
 }
 
+/* Sets the output fields of `read`. The first row is a summary. If it says `busy`, another process
+ * has the claim and no rows follow. */
 static int read_result(const PGresult *res, jobq_kv_read *read)
 {
     pgsql_array summary;
@@ -196,6 +201,8 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
         jobq__pgsql_append_slice(args, writes[i].value);
 }
 
+/* An admission makes the first `count` waiting jobs of a group ready and gives them `flags`. If
+ * there are too few, the server reports that in a journal entry, to which it copies `mark`. */
 static void add_admissions(pgsql_params *args, const jobq_admission *admissions, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -212,6 +219,8 @@ static void add_admissions(pgsql_params *args, const jobq_admission *admissions,
         jobq__pgsql_append_int(args, admissions[i].flags);
 }
 
+/* Adds each job as peek saw it, so that the server can skip one that has changed since, and then
+ * the job's new lane, position and flags. */
 static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
 {
     jobq__pgsql_add_array(args, PG_INT8, count);
@@ -240,14 +249,15 @@ static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
         jobq__pgsql_append_int(args, moves[i].goes_first);
 }
 
-/* Returns the number of jobs that the queue must have room for. */
+/* Returns the number of jobs that the queue must have room for, or 0 for no check. The count runs
+ * up to the last push that respects the capacity, because all earlier pushes take room too. */
 static int64_t required_room(const jobq_kv_commit *commit)
 {
     int64_t room = 0;
 
     for (size_t i = 0; commit->must_fit && i < commit->push_count; i++)
         if (!commit->pushes[i].ignore_capacity)
-            room = (int64_t)i + 1; /* the earlier pushes use capacity even if they ignore it */
+            room = (int64_t)i + 1;
     return room;
 }
 
@@ -272,6 +282,8 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
         add_moves(args, commit->moves, commit->move_count);
 }
 
+/* Sets the output fields of `commit`. The results of the pushes come first, and the last row is a
+ * summary. A rejected commit is reported in commit->result and is not an error. */
 static int read_commit_result(const PGresult *res, jobq_kv_commit *commit)
 {
     enum { COLUMN_SUMMARY = 3 };
@@ -297,10 +309,10 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     pgsql_rows rows;
     int rc;
 
-    /* What the last exchange found is out of date, so the next wait must check again. If that
-     * exchange reserved nothing, the reason was not a locked job (wait.c). */
-    store->empty_us = 0;
-    store->fetch_missed = false;
+    /* The commit may make jobs ready. Forget what the last fetch found out about the queues, so
+     * that the next wait checks them again without a delay (wait.c). */
+    store->found_empty_us = 0;
+    store->ready_job_seems_locked = false;
     add_commit_params(&args, commit);
     rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,
                           &args, PG_REPORT_UNKNOWN, &rows);

@@ -21,6 +21,9 @@ int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, bool omits_la
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_job(&rows.base, id, out));
 }
 
+/* Reads the page after the cursor in `params`. Jobs are sorted by (rank, time, seq), where `rank`
+ * encodes the priority and `seq` is the primary key. Blocked jobs, which wait for a limit, need a
+ * query of their own, because they are first sorted by the line in which they wait (lane). */
 int jobq__pgsql_list(void *store, jobq_list_params *params)
 {
     const bool is_blocked = params->state == JOBQ_BLOCKED;

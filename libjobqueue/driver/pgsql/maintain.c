@@ -2,8 +2,7 @@
  *
  * Maintenance in bounded batches: makes due jobs ready, makes the jobs of workers whose lease has
  * expired ready again (rescue), and deletes jobs whose retention has ended
- * (sql/functions/maintain.sql). It writes only if there is work to do. The due mark is the time up
- * to which all due jobs have been handled (scan_start.c).
+ * (sql/functions/maintain.sql). It writes only if there is work to do.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
@@ -34,7 +33,8 @@ static int rescue_ownerless_jobs(pgsql_store *store, jobq_maintenance *params)
 static int maintain(pgsql_store *store, jobq_maintenance *params)
 {
     enum { NOW, HANDLED, NEXT_DUE, ELAPSED_US, COLUMNS };
-    const int64_t due_mark = jobq__pgsql_due_mark(store);
+    /* Earlier calls have handled all that was due up to this time, so the scans start there. */
+    const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
     pgsql_params args = {0};
     int64_t row[COLUMNS];
     int rc;
@@ -52,7 +52,8 @@ static int maintain(pgsql_store *store, jobq_maintenance *params)
     params->handled = (size_t)row[HANDLED];
     params->next_due_ms = row[NEXT_DUE];
     params->more = params->handled >= params->limit;
-    jobq__pgsql_advance_due_mark(store, due_mark, row[ELAPSED_US], !params->more, row[NOW]);
+    jobq__pgsql_end_due_scan(store, due_mark, row[ELAPSED_US], /* all_handled */ !params->more,
+                             row[NOW]);
     return params->allow_rescue && !params->more ? rescue_ownerless_jobs(store, params) : 0;
 }
 

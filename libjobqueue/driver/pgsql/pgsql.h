@@ -2,15 +2,22 @@
  *
  * Internals of the PostgreSQL driver. sql/schema.sql describes the tables. Each operation calls a
  * stored function (sql/functions/), so it takes one round trip and one transaction. The SQL_*
- * macros are the named queries in sql/queries/.
+ * macros are the named queries in sql/queries/. The SQL files use the PG_* constants too.
  *
  * Behind a pooler the session's search path is unknown and may contain another role's objects. A
  * query must therefore qualify every function and operator, or set the path first.
  *
- * An exchange is one call that settles jobs (records their outcomes) and reserves new ones. `seq`
- * is a job's primary key, and its rank encodes its priority. A listener is a connection that has
- * registered to be notified of new jobs. The control version counts pauses, restarts and cancel
- * requests.
+ * Terms:
+ * - exchange: one call that stores the outcomes of jobs (settlements) and reserves new jobs.
+ * - seq, rank, nonce: a job's primary key, the sort key that encodes its priority, and the random
+ *   number that identifies one reservation of it.
+ * - mark: the index position at which a scan starts, so that it skips deleted rows.
+ * - listener: a connection that has registered to be notified of new jobs. A wakeup is a
+ *   notification that asks one chosen listener to fetch.
+ * - watch: a long list of queues that a listener registers once for many waits.
+ * - control version: a counter of pauses, restarts and cancel requests.
+ * - coordinator: the code that applies limits and advances flows. It keeps its state in a key-value
+ *   table (kv), and learns of job events from the table `journal`.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -53,7 +60,8 @@ enum {
     PG_FIELD_ENDS_SERIES,
     PG_FIELD_COUNT
 };
-/* The integers and strings that it sends to push_failure_hooks() for each job. */
+/* The integers and strings that describe a failure hook, the internal job that runs a dead job's
+ * `failed` callback. PG_HOOK_NUMBERS and PG_HOOK_STRINGS are their counts. */
 enum { PG_HOOK_POSITION, PG_HOOK_VERSION, PG_HOOK_RANK, PG_HOOK_DUE, PG_HOOK_NUMBERS };
 enum {
     PG_HOOK_ID,
@@ -76,7 +84,7 @@ enum {
     PG_KV_KEY,     /* NUMBERS: the key's position in the request, counting from 1. DATA: value */
     PG_KV_RANGE,   /* likewise for a range. NAME: a key, or NULL for one that did not fit */
     PG_KV_ENTRY,   /* a journal entry (journal.c) */
-    PG_KV_ARRIVAL
+    PG_KV_ARRIVAL  /* a journal entry about jobs that have begun to wait for a limit */
 };
 
 /* A notification starts with one of these characters. The comments describe the rest of it. */
@@ -104,14 +112,14 @@ enum {
 };
 
 typedef struct {
-    const char *sql; /* the query's template; its address identifies the statement */
-    char *expanded;
+    const char *sql;     /* the query's template; its address identifies the statement */
+    char *expanded;      /* with the schema's name filled in */
     bool used, prepared; /* on the current connection */
 } pgsql_statement;
 
 /* How an exchange looks for the jobs of a queue (scan_start.c). */
 enum {
-    PG_SCAN_FROM_MARKS,
+    PG_SCAN_FROM_MARKS, /* scan only from the marks */
     PG_SCAN_MAY_RESCAN, /* scan again from the start if the marks yield too few jobs */
     PG_SCAN_CHECK_EMPTY /* like PG_SCAN_MAY_RESCAN, but first check whether the queue is empty */
 };
@@ -120,9 +128,9 @@ enum {
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
-    bool valid;
-    bool may_have_jobs;        /* the last fetch reserved jobs here, or did not get this far */
-    int64_t epoch;             /* the queue's scan epoch when the marks were set */
+    bool valid;                /* false until the queue's first full scan */
+    bool may_have_jobs;        /* the last exchange reserved jobs here, or skipped the queue */
+    int64_t epoch;             /* the marks hold while the server's counter has this value */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
     int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS];
@@ -161,8 +169,9 @@ typedef struct pgsql_store {
     /* scan_start.c. The due mark is the time up to which all due and expired jobs have been
      * handled. */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
-    size_t queue_marks_count;
-    int64_t due_mark, due_scan_us, due_scan_cost_us;
+    size_t queue_marks_created;            /* includes entries that were evicted since */
+    int64_t due_mark;                      /* -1 = none */
+    int64_t due_scan_us, due_scan_cost_us; /* time and duration of the last scan without it */
 
     /* wait.c: the row in the `listener` table. */
     int64_t listener_key;
@@ -174,12 +183,12 @@ typedef struct pgsql_store {
     int64_t watch_renew_us; /* when to register them again; 0 = not registered */
     /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
      * next delayed job is due. The queues count as empty until a notification arrives. */
-    int64_t empty_us; /* 0 = not known */
+    int64_t found_empty_us; /* 0 = not known */
     int64_t empty_hash, empty_due_us;
     int64_t control_version;              /* the last one seen */
-    bool check_found_job;                 /* the last wait ended because a check found a job */
-    bool fetch_missed;                    /* the exchange after that wait reserved nothing */
-    int64_t locked_backoff_ms;            /* grows while fetch_missed stays set */
+    bool check_found_job;                 /* the last wait ended because a query found work */
+    bool ready_job_seems_locked;          /* the exchange after that wait reserved nothing */
+    int64_t locked_backoff_ms;            /* the pause before the next try in that case */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;
 
@@ -204,7 +213,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 41 }; /* those of restore_jobs */
+enum { PG_MAX_PARAMS = 41 }; /* the largest query, restore_jobs, has this many */
 typedef struct {
     jobq__buf bytes;
     int count;
@@ -293,7 +302,8 @@ bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or 
 
 /* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
-/* Returns the result of jobq__schema_diagnose. */
+/* Returns 1 if the schema is current. Otherwise adds a finding and returns 0, or returns an
+ * error. */
 int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report);
 /* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
@@ -302,10 +312,10 @@ int jobq__pgsql_migrate(pgsql_store *store);
 
 /* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
 
-/* Records whether an exchange left its queues empty, and when their next delayed job or
- * round of the coordinator is due. The next wait can then sleep without a query. */
-void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
-                                 int64_t next_delayed_ms);
+/* Remembers whether an exchange left its queues empty, and when their next delayed job or run of
+ * the coordinator is due. The next wait can then sleep without a query. */
+void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
+                                   size_t reserved, int64_t next_delayed_ms);
 /* Checks whether any of these queues has a ready job, including locked ones. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out);
@@ -315,8 +325,8 @@ bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload);
 void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload);
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store); /* INT64_MAX if there is none */
 /* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */
-void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
-                             size_t count);
+void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
+                                  size_t count);
 
 /* ---- scan_start.c ---------------------------------------------------------------------------- */
 
@@ -325,19 +335,20 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
                            size_t count);
 /* Finds or creates a queue's marks. Returns NULL if the name is too long. */
 pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
-/* Records a scan's epoch, a counter whose change invalidates the marks. `cost_us` is the duration
- * of a full scan, or -1 for a partial one. */
-void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
-void jobq__pgsql_advance_mark(pgsql_marks *marks, int index, int64_t available_at, int64_t seq,
+/* Stores the queue's current epoch with its marks. `cost_us` is the duration of a full scan, or -1
+ * after a scan from the marks. */
+void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
+/* Moves the mark of a rank to a job that has just been reserved. */
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms);
-/* Resets the marks after `index`, which the scan did not reach. */
-void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int index);
+/* Moves the marks of the ranks after `rank` back to the beginning. */
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank);
 void jobq__pgsql_reset_marks(pgsql_store *store);
 /* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
-int64_t jobq__pgsql_due_mark(pgsql_store *store);
-/* Records a scan that started at `mark`. The mark advances only if every due job was handled. */
-void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t cost_us,
-                                  bool all_handled, int64_t now_ms);
+int64_t jobq__pgsql_begin_due_scan(pgsql_store *store);
+/* Ends a scan that started at `mark`. The due mark advances only if every due job was handled. */
+void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us, bool all_handled,
+                              int64_t now_ms);
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 

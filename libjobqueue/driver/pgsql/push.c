@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs with one statement per call. A batch is sent as one array per field, and the result
- * lists only the items that were not simply inserted.
+ * Pushes jobs with one statement per call (sql/functions/push.sql). A batch is sent as one array
+ * per field, and the result lists only the items that were not simply inserted.
+ *
+ * The functions fail only if the statement does. The outcome for each job, such as a duplicate or a
+ * full queue, is stored in its `result`.
  */
 #include <stddef.h>
 #include <stdio.h>
@@ -11,7 +14,7 @@
 
 enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 
-/* 0 is now, a positive value is a time, and a negative one is a delay. */
+/* Returns when a job is due as one number: 0 for now, a time if positive, or a negated delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item)
 {
     if (item->at_ms > 0)
@@ -31,6 +34,8 @@ static int64_t max_wait_of(const jobq_push *item)
 static void read_item_result(const PGresult *res, int row, jobq_push *item)
 {
     item->result = (int)jobq__pgsql_integer(res, row, COLUMN_RESULT);
+    /* The positive results, JOBQ_PUSH_CONFLICT and JOBQ_PUSH_REPLACED, come with the id of the job
+     * that has the unique key. */
     if (item->result > 0)
         snprintf(item->key_owner, sizeof(item->key_owner), "%s",
                  PQgetvalue(res, row, COLUMN_OWNER_ID));
@@ -38,6 +43,7 @@ static void read_item_result(const PGresult *res, int row, jobq_push *item)
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
+/* Adds the parameters with which both queries for a single job begin. */
 static void add_leading_params(pgsql_params *args, const jobq_push *item)
 {
     jobq__pgsql_add_text(args, item->id);
@@ -73,7 +79,9 @@ static int push_checked(pgsql_store *store, jobq_push *item)
     return 0;
 }
 
-/* Uses the fast path in the common case: a plain job with a generated id, and no pooler. */
+/* Pushes one job. A cheaper stored function serves the common case: a job whose id was just
+ * generated (fresh_id) and that uses no optional feature. That function relies on the session's
+ * search path, so it cannot be used behind a connection pooler. */
 static int push_single(pgsql_store *store, jobq_push *item)
 {
     const bool uses_features =
@@ -92,7 +100,10 @@ static int push_single(pgsql_store *store, jobq_push *item)
         item->result = (int)result;
     if (rc != JOBQ_EINVAL)
         return rc;
-    jobq__error_clear(); /* the id may exist after all, which the general path reports */
+
+    /* JOBQ_EINVAL may be a unique violation, if the id exists after all. push_checked() reports
+     * that as a duplicate. */
+    jobq__error_clear();
     return push_checked(store, item);
 }
 
@@ -164,6 +175,8 @@ static void add_delays_and_times(pgsql_params *args, const jobq_push *items, siz
         jobq__pgsql_append_int(args, items[i].at_ms > 0 ? items[i].at_ms : 0);
 }
 
+/* Adds max_wait_of() for each item, with NULL in place of -1. The whole array is NULL if no item
+ * replaces a job, which lets the server insert the batch with one statement. */
 static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t count)
 {
     bool any_replaces = false;
@@ -182,6 +195,7 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
             jobq__pgsql_append_slice(args, jobq__slice(NULL, 0)); /* a NULL element */
 }
 
+/* A journaled job reports its end to its chain or batch. A tracked job keeps its result. */
 static int flags_of(const jobq_push *item)
 {
     return (item->journaled ? PG_ITEM_JOURNALED : 0) | (item->tracked ? PG_ITEM_TRACKED : 0) |

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the jobs that an exchange (the call that acknowledges finished jobs and reserves new ones)
- * has reserved, and advances the low-water marks of their queues. A low-water mark is the index
- * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank, which
- * encodes a priority, has its own mark. sql/functions/reserve.sql reserves the jobs.
+ * Decodes the jobs that an exchange, the call that acknowledges finished jobs and reserves new
+ * ones, has returned (sql/functions/reserve.sql).
+ *
+ * It also moves the queues' marks to those jobs. A mark is the index position at which the next
+ * scan starts, so that it skips deleted rows (scan_start.c). A queue has one mark per rank, the
+ * sort key that encodes the priority. Rescued jobs, which were taken back from a dead worker, come
+ * from another table and do not affect the marks.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -31,7 +34,8 @@ enum {
     COLUMN_HAS_ATTACHMENTS
 };
 
-/* Returns false if out of memory. */
+/* Fills in `job` from the current row. `nonce` is the random number that identifies this
+ * reservation. Returns false if out of memory. */
 static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, jobq_record *job)
 {
     const PGresult *res = rows->res;
@@ -50,7 +54,8 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
     job->tracked = jobq__pgsql_integer(res, row, COLUMN_TRACKED);
     job->dedup_ms = jobq__pgsql_integer(res, row, COLUMN_DEDUP_MS);
-    /* The fence counts deliveries. Before its first one, a job cannot have stored any steps. */
+    /* The worker loads attachments to resume a job from the saved results of an earlier run. The
+     * first delivery (fence 1) has no earlier run. */
     job->has_attachments = job->fence > 1 && jobq__pgsql_integer(res, row, COLUMN_HAS_ATTACHMENTS);
     job->token =
         jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
@@ -68,7 +73,8 @@ static bool is_at_job_of_queue(const pgsql_rows *rows, size_t index)
            jobq__pgsql_integer(rows->res, rows->row, COLUMN_QUEUE_INDEX) == (int64_t)index + 1;
 }
 
-/* Reads the jobs of one queue, starting at the current row. *last_rank is set if there are any. */
+/* Adds the jobs of queue number `index` to the output, starting at the current row, and advances
+ * `marks` unless that is NULL. If there are any jobs, *last_rank is set to the last one's rank. */
 static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t index, int64_t nonce,
                       pgsql_marks *marks, int *last_rank)
 {
@@ -107,6 +113,10 @@ static bool is_exhausted(const PGresult *res, const jobq_exchange *exchange)
            (exchange->want_bytes == 0 || bytes < exchange->want_bytes);
 }
 
+/* Reads the jobs of all queues and updates their marks. Consumes two integers of `summary` per
+ * queue:
+ * - its epoch, a counter whose change invalidates the marks, or -1 if it was not scanned;
+ * - the duration of the scan if that started at the beginning (a full scan), or else -1. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce)
 {
@@ -119,22 +129,24 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
     rows.row = 1; /* skip the summary */
     exchange->exhausted = queue_count > 0 && is_exhausted(res, exchange);
     for (size_t i = 0; i < queue_count && rc == 0; i++) {
-        /* The epoch is a counter whose change invalidates the queue's marks. */
-        const int64_t epoch = jobq__pgsql_array_int(summary); /* scan_start.c; -1: not scanned */
-        const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
+        const int64_t epoch = jobq__pgsql_array_int(summary);
+        const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary);
+        const bool was_scanned = epoch >= 0, was_full_scan = full_scan_cost_us >= 0;
         pgsql_marks *marks = NULL;
-        int last_rank = -1;
+        int last_rank = -1; /* stays -1 if the queue returned no job */
 
         if (exchange->want > 0 && queue_count <= PG_CACHED_QUEUES)
             marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
-        if (marks && epoch >= 0)
-            jobq__pgsql_record_scan(marks, epoch, full_scan_cost_us);
+        if (marks && was_scanned)
+            jobq__pgsql_save_scan_result(marks, epoch, full_scan_cost_us);
         rc = read_queue(&rows, exchange, i, nonce, marks, &last_rank);
         if (!marks)
             continue;
 
-        marks->may_have_jobs = last_rank >= 0 || epoch < 0;
-        if (full_scan_cost_us >= 0 && may_have_stopped && last_rank >= 0)
+        marks->may_have_jobs = last_rank >= 0 || !was_scanned;
+        /* A full scan is meant to find jobs that lie before the marks. For the ranks that it did
+         * not reach, the next scan has to do that. */
+        if (was_full_scan && may_have_stopped && last_rank >= 0)
             jobq__pgsql_reset_marks_after(marks, last_rank);
     }
     return rc;

@@ -7,15 +7,17 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/restore.sql.inc"
 
-/* Adds one array for each column of `rows`, which holds jobq_param values, and frees `rows`. The
- * types are those of `model`, because there may be no row. */
-static void add_columns(pgsql_params *args, jobq__buf *rows, const jobq_param *model, size_t width)
+/* Adds one array parameter for each column of a table, and frees `rows`. That buffer holds the
+ * table row by row, with `width` jobq_param values each. The column types are taken from
+ * `sample_row`, because the table may be empty. */
+static void add_columns(pgsql_params *args, jobq__buf *rows, const jobq_param *sample_row,
+                        size_t width)
 {
     const jobq_param *values = (const void *)rows->p;
     const size_t total = rows->n / sizeof(*values);
 
     for (size_t column = 0; column < width; column++) {
-        const bool is_integer = model[column].type == JOBQ_PARAM_INT;
+        const bool is_integer = sample_row[column].type == JOBQ_PARAM_INT;
 
         jobq__pgsql_add_array(args, is_integer ? PG_INT8 : PG_BYTEA, total / width);
         for (size_t i = column; i < total; i += width)
@@ -38,8 +40,9 @@ static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_
     return rc ? rc : jobq__pgsql_free_rows(&rows, 0);
 }
 
-/* A job can have any number of history entries and attachments, so these are sent as a second table
- * of parts: the job's position counting from 1, the attachment's key or NULL, and the value. */
+/* Inserts the jobs. A job can have any number of history entries and attachments (named values that
+ * are stored with it), so these are sent as a second table, `parts`. Its columns are the job's
+ * position counting from 1, the attachment's key or NULL for a history entry, and the value. */
 static int restore_jobs(pgsql_store *store, const jobq_restore *params)
 {
     enum { JOB, KEY, VALUE, PART_VALUES };

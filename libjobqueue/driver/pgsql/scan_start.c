@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
- * deleted entry stays in the index until vacuum removes it, and vacuum cannot do so while an older
- * transaction is still open. To avoid scanning these dead entries, a reservation starts after the
- * last job that it took, per queue and rank (driver/sql/sql.h). A mark is a pair of a time and seq
- * (the primary key); -1 is the beginning.
+ * Remembers where the scans of the `ready` and `delayed` indexes can start.
  *
- * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
- * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which
- * invalidates the marks. A push that is slow to commit can also land below the marks, but leaves
- * the epoch unchanged. To find its jobs, the marks stay LAG_MS behind the clock, and a full scan
- * runs every RESCAN_US and whenever a partial scan finds too few jobs. Full scans use at most
- * 1/RESCAN_COST_FACTOR of the time.
+ * A deleted row stays in the index until vacuum removes it, which an old open transaction can
+ * prevent. A fetch that started at the beginning (a full scan) would step over all these rows. It
+ * therefore starts at a mark: the position of the last job that this connection took. A queue has
+ * one mark per rank, the sort key that encodes the priority. A mark is the job's available_at and
+ * seq (its primary key), and -1 means the beginning.
  *
- * A scan from the marks takes one index lookup per mark. If a queue had no jobs last time, a single
- * lookup first checks whether it is still empty. That lookup counts as a full scan.
+ * A job can still appear before a mark:
+ * - It returns to its old position, or becomes ready long after it was due. The server then
+ *   increments a counter, the queue's epoch, and ignores marks that are sent with an older epoch.
+ * - Its push is slow to commit. The epoch does not change then. To find such jobs, the marks stay
+ *   LAG_MS behind the clock, and a full scan runs every RESCAN_US and whenever a scan from the
+ *   marks finds too few jobs. These full scans use at most 1/RESCAN_COST_FACTOR of the time.
  */
 #include <string.h>
 
@@ -25,15 +24,16 @@ enum { LAG_MS = 1000, RESCAN_US = 2000000, RESCAN_COST_FACTOR = 20 };
 
 void jobq__pgsql_reset_marks(pgsql_store *store)
 {
-    store->queue_marks_count = 0;
+    store->queue_marks_created = 0;
     store->due_mark = -1;
     store->due_scan_us = store->due_scan_cost_us = 0;
 }
 
+/* Finds or creates a queue's marks. Returns NULL if the name is too long. */
 pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
 {
-    size_t count =
-        store->queue_marks_count < PG_CACHED_QUEUES ? store->queue_marks_count : PG_CACHED_QUEUES;
+    size_t count = store->queue_marks_created < PG_CACHED_QUEUES ? store->queue_marks_created
+                                                                 : PG_CACHED_QUEUES;
     pgsql_marks *marks;
 
     for (size_t i = 0; i < count; i++)
@@ -44,7 +44,7 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
         return NULL;
 
     /* Once the cache is full, this replaces its oldest entry. */
-    marks = &store->queue_marks[store->queue_marks_count++ % PG_CACHED_QUEUES];
+    marks = &store->queue_marks[store->queue_marks_created++ % PG_CACHED_QUEUES];
     memset(marks, 0, sizeof(*marks));
     memcpy(marks->name, queue.p, queue.n);
     marks->name_length = queue.n;
@@ -53,6 +53,8 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
     return marks;
 }
 
+/* Returns whether another full scan is affordable. After one that took 5 ms, for example, the next
+ * may follow 100 ms later. */
 static bool may_rescan(const pgsql_marks *marks, int64_t now_us)
 {
     return now_us - marks->full_scan_us >= marks->full_scan_cost_us * RESCAN_COST_FACTOR;
@@ -64,6 +66,9 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
            (now_us - marks->full_scan_us >= RESCAN_US && may_rescan(marks, now_us));
 }
 
+/* Returns the PG_SCAN_* value that tells the server how to scan a queue. A scan takes one index
+ * lookup per rank, so for a queue that had no jobs last time, a single lookup first checks whether
+ * it is still empty. That lookup counts as a full scan. */
 static int scan_mode(const pgsql_marks *marks, int64_t now_us)
 {
     if (!may_rescan(marks, now_us))
@@ -76,11 +81,12 @@ static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, si
 {
     jobq__pgsql_add_array(args, PG_INT8, count * JOBQ__RANKS);
     for (size_t i = 0; i < count; i++)
-        for (int index = 0; index < JOBQ__RANKS; index++)
-            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[index]
-                                                   : queue_marks[i].available_at[index]);
+        for (int rank = 0; rank < JOBQ__RANKS; rank++)
+            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[rank]
+                                                   : queue_marks[i].available_at[rank]);
 }
 
+/* Adds four arrays: an epoch and a scan mode per queue, and the two parts of every mark. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count)
 {
@@ -107,7 +113,8 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     add_positions(args, queue_marks, count, /* send_seqs */ true);
 }
 
-void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
+/* `cost_us` is the duration of a full scan, or -1 after a scan from the marks. */
+void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
 {
     if (cost_us >= 0) {
         marks->full_scan_us = jobq__clock_mono_us();
@@ -117,25 +124,27 @@ void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
     marks->epoch = epoch;
 }
 
-void jobq__pgsql_advance_mark(pgsql_marks *marks, int index, int64_t available_at, int64_t seq,
+/* Moves a mark to a job that has just been reserved, but no closer than LAG_MS to the present. */
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms)
 {
     bool recent = available_at > now_ms - LAG_MS;
 
-    marks->available_at[index] = recent ? now_ms - LAG_MS : available_at;
-    marks->seq[index] = recent ? -1 : seq;
+    marks->available_at[rank] = recent ? now_ms - LAG_MS : available_at;
+    marks->seq[rank] = recent ? -1 : seq;
 }
 
-void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int index)
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 {
-    for (int i = index + 1; i < JOBQ__RANKS; i++)
+    for (int i = rank + 1; i < JOBQ__RANKS; i++)
         marks->available_at[i] = marks->seq[i] = -1;
 }
 
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
-/* The due mark is the time up to which all due jobs have been handled. -1 requests a full scan. */
-int64_t jobq__pgsql_due_mark(pgsql_store *store)
+/* Returns where a scan of delayed jobs starts: at the due mark, the time up to which all due jobs
+ * have been handled. When it is time for a full scan, this resets the mark to -1. */
+int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 {
     const int64_t now_us = jobq__clock_mono_us();
     const int64_t min_interval_us = store->due_scan_cost_us * RESCAN_COST_FACTOR;
@@ -145,8 +154,10 @@ int64_t jobq__pgsql_due_mark(pgsql_store *store)
     return store->due_mark;
 }
 
-void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t cost_us,
-                                  bool all_handled, int64_t now_ms)
+/* Ends a scan that started at `mark` and took `cost_us`. `all_handled` says that it left no due
+ * job. */
+void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us, bool all_handled,
+                              int64_t now_ms)
 {
     if (mark < 0) {
         store->due_scan_us = jobq__clock_mono_us();

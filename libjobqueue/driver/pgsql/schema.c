@@ -12,13 +12,15 @@
 #include "driver/schema.h"
 #include "util/hash.h"
 
-/* Each migration upgrades the schema by one version and records both version numbers. */
+/* Each migration upgrades the schema by one version. It stores that version, and the oldest version
+ * whose library can still use the schema. */
 static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
 };
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
-/* Every migration recreates the functions and the view. The order matters. */
+/* Every migration recreates the functions and the view. A LANGUAGE sql function must follow the
+ * functions that it calls, and the privileges come last. */
 /* clang-format off */
 static const char routines[] =
 #include "driver/pgsql/sql/functions/common.sql.inc"
@@ -56,7 +58,8 @@ typedef struct {
     bool schema_exists;
 } schema_state;
 
-/* Returns the result of jobq__schema_classify. */
+/* Fills in *state. Returns JOBQ__SCHEMA_OUTDATED (also if there are no tables),
+ * JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER (but usable), or an error. */
 static int read_state(pgsql_store *store, schema_state *state)
 {
     enum { VERSION, COMPATIBLE_VERSION, SCHEMA_EXISTS, COLUMNS };
@@ -98,7 +101,8 @@ static void add_function_names(pgsql_params *args)
         jobq__pgsql_append_slice(args, jobq__slice(name, strcspn(name, "(")));
 }
 
-/* Returns the kind and name of each missing function or view. Needs a safe search path. */
+/* Sets *res_out to one row for each function or view that the database lacks. The query relies on
+ * the search path that SQL_BEGIN_MIGRATION has set. */
 static int list_missing_routines(pgsql_store *store, PGresult **res_out)
 {
     pgsql_params args = {0};
@@ -107,6 +111,8 @@ static int list_missing_routines(pgsql_store *store, PGresult **res_out)
     return jobq__pgsql_run(store, SQL_LIST_MISSING_ROUTINES, &args, PG_SAFE_TO_RETRY, res_out);
 }
 
+/* Applies the migrations after `version`, which is 0 for a new store, and recreates the functions.
+ * The roles that could execute the old functions may execute the new ones. */
 static int upgrade(pgsql_store *store, int64_t version)
 {
     pgsql_params args = {0};
@@ -122,20 +128,22 @@ static int upgrade(pgsql_store *store, int64_t version)
     return rc ? rc : jobq__pgsql_command(store, routines);
 }
 
+/* Upgrades the schema if it is outdated or incomplete. It reads the version under the lock, because
+ * another process may just have migrated. */
 static int migrate_locked(pgsql_store *store)
 {
     schema_state state = {0};
     PGresult *missing = NULL;
-    const int age = read_state(store, &state);
+    const int version_status = read_state(store, &state);
     int rc;
 
-    if (age < 0)
-        return age;
-    if (age == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
+    if (version_status < 0)
+        return version_status;
+    if (version_status == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
         return 0;
     rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
     rc = rc ? rc : list_missing_routines(store, &missing);
-    if (rc == 0 && (age == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
+    if (rc == 0 && (version_status == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
         rc = upgrade(store, state.versions.version);
     PQclear(missing);
     return rc;
@@ -152,7 +160,7 @@ int jobq__pgsql_migrate(pgsql_store *store)
         jobq__pgsql_add_int(&args, (int64_t)lock_key);
         rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_SAFE_TO_RETRY, NULL, 0);
     }
-    store->migrating = true;
+    store->migrating = true; /* a permission error now suggests granting CREATE */
     rc = rc ? rc : migrate_locked(store);
     store->migrating = false;
     rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);

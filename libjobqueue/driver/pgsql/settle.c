@@ -3,14 +3,15 @@
  * Encodes settlements, the outcomes that a worker reports for its jobs, as parameters of the stored
  * function exchange(), and decodes which of them were accepted (sql/functions/settle.sql).
  *
- * A completion that only deletes its job is sent in a short format: its seq (the job's primary
- * key), its nonce (the random number of its reservation) and its result, which the journal may
- * need. All other settlements are sent in the full format, with their counters, details (error,
- * history, result, group, header and body) and failure-hook jobs. A failure-hook job runs the
- * application's `failed` callback for a dead job.
+ * A settlement names its reservation by a token, which consists of the job's primary key (seq) and
+ * a random number that the jobs of one fetch share (nonce). There are two formats:
+ * - The short format is for the common case, a completion that only deletes its job. It has just
+ *   the token and the handler's result, which the job's chain or batch may need.
+ * - The full format has all fields. It can include a failure-hook job, the internal job that runs
+ *   the application's `failed` callback for a dead job.
  *
- * A series is a run of consecutive settlements in the full format that differ only in their job,
- * delay, details and failure-hook job. The server applies a series with the same statements as a
+ * Consecutive similar settlements in the full format form a series, for example 50 jobs of one
+ * fetch that all failed for the first time. The server applies a series with as few statements as a
  * single settlement.
  */
 #include <stddef.h>
@@ -21,7 +22,8 @@
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
-/* `position` identifies the job's settlement among those in the full format, counting from 1. */
+/* Appends the integers of a failure-hook job in the order of PG_HOOK_*. `position` says which
+ * full-format settlement or cancelled job it belongs to, counting from 1. */
 static void append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook)
 {
     jobq__pgsql_append_int(args, position);
@@ -41,6 +43,7 @@ static void append_hook_strings(pgsql_params *args, const jobq_push *hook)
         jobq__pgsql_append_slice(args, strings[i]);
 }
 
+/* Adds the failure-hook jobs of cancelled jobs, for control.c. */
 void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs, size_t count)
 {
     size_t hooks = 0;
@@ -101,8 +104,8 @@ static void add_array_or_null(pgsql_params *args, Oid element_type, size_t count
         jobq__pgsql_add_null(args, element_type == PG_BYTEA ? PG_BYTEA_ARRAY : PG_INT8_ARRAY);
 }
 
-static void add_short_format(pgsql_params *args, const settlement_list *list,
-                             int64_t (*token_part)(jobq_lease_token token))
+static void add_short_token_parts(pgsql_params *args, const settlement_list *list,
+                                  int64_t (*token_part)(jobq_lease_token token))
 {
     add_array_or_null(args, PG_INT8, list->short_count);
     for (size_t i = 0; i < list->count; i++)
@@ -122,6 +125,8 @@ static void add_short_results(pgsql_params *args, const settlement_list *list)
             jobq__pgsql_append_slice(args, list->items[i].stored_result);
 }
 
+/* Returns false for the settlements that the server applies one at a time: those that leave the job
+ * reserved, such as progress, and a retry that replaces the payload. */
 static bool may_share_series(const jobq_settlement *settlement)
 {
     const int op = settlement->op;
@@ -137,6 +142,8 @@ static bool have_same_options(const jobq_settlement *a, const jobq_settlement *b
            jobq__sql_has_details(a) == jobq__sql_has_details(b);
 }
 
+/* Settlements of a series may differ only in their job, delay, error, history entry, result and
+ * failure-hook job. The server takes all other fields from the last one. */
 static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
 {
     const bool has_counters = a->op == JOBQ_OP_RETRY || a->op == JOBQ_OP_DEAD;
@@ -192,7 +199,7 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
 }
 
 /* Adds one field of each full settlement. `offset` is that of a jobq_slice in jobq_settlement. */
-static void add_details(pgsql_params *args, const settlement_list *list, size_t offset)
+static void add_slice_field(pgsql_params *args, const settlement_list *list, size_t offset)
 {
     add_array_or_null(args, PG_BYTEA, list->count - list->short_count);
     for (size_t i = 0; i < list->count; i++)
@@ -201,7 +208,7 @@ static void add_details(pgsql_params *args, const settlement_list *list, size_t 
                                      *(const jobq_slice *)((const char *)&list->items[i] + offset));
 }
 
-static void add_failure_hooks(pgsql_params *args, const settlement_list *list)
+static void add_settlement_hooks(pgsql_params *args, const settlement_list *list)
 {
     size_t hook_count = 0;
     int64_t position = 0;
@@ -225,20 +232,20 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     const settlement_list list = {exchange->settle, exchange->settle_count,
                                   count_short(exchange->settle, exchange->settle_count)};
 
-    add_short_format(args, &list, jobq__sql_token_seq);
-    add_short_format(args, &list, jobq__sql_token_nonce);
+    add_short_token_parts(args, &list, jobq__sql_token_seq);
+    add_short_token_parts(args, &list, jobq__sql_token_nonce);
     add_short_results(args, &list);
     add_array_or_null(args, PG_INT8, (list.count - list.short_count) * PG_FIELD_COUNT);
     for (size_t i = 0; i < list.count; i++)
         if (!is_short(&list, i))
             append_numbers(args, &list.items[i], ends_series(&list, i));
-    add_details(args, &list, offsetof(jobq_settlement, error));
-    add_details(args, &list, offsetof(jobq_settlement, history));
-    add_details(args, &list, offsetof(jobq_settlement, stored_result));
-    add_details(args, &list, offsetof(jobq_settlement, group));
-    add_details(args, &list, offsetof(jobq_settlement, header));
-    add_details(args, &list, offsetof(jobq_settlement, body));
-    add_failure_hooks(args, &list);
+    add_slice_field(args, &list, offsetof(jobq_settlement, error));
+    add_slice_field(args, &list, offsetof(jobq_settlement, history));
+    add_slice_field(args, &list, offsetof(jobq_settlement, stored_result));
+    add_slice_field(args, &list, offsetof(jobq_settlement, group));
+    add_slice_field(args, &list, offsetof(jobq_settlement, header));
+    add_slice_field(args, &list, offsetof(jobq_settlement, body));
+    add_settlement_hooks(args, &list);
 }
 
 /* ---- decoding results ------------------------------------------------------------------------ */
@@ -255,9 +262,10 @@ static int compare_seq(const void *a, const void *b)
     return left->seq < right->seq ? -1 : left->seq > right->seq;
 }
 
-/* A job can occur more than once, for example with progress and then its completion. Each accepted
- * token therefore matches only one settlement. */
-static bool match_token(jobq_lease_token token, accepted_token *accepted, size_t count)
+/* Returns whether `accepted`, which is sorted by seq, has an unmatched copy of the token, and marks
+ * that copy as matched. A job can have several settlements, for example progress and then its
+ * completion, and each needs its own copy. */
+static bool consume_token(jobq_lease_token token, accepted_token *accepted, size_t count)
 {
     const accepted_token key = {.seq = jobq__sql_token_seq(token)};
     accepted_token *found = bsearch(&key, accepted, count, sizeof(*accepted), compare_seq);
@@ -275,9 +283,11 @@ static bool match_token(jobq_lease_token token, accepted_token *accepted, size_t
     return false;
 }
 
+/* Sets each settlement's result to 0, or to JOBQ_ELEASE if the worker no longer had the job. The
+ * unread part of `summary` lists the accepted tokens: all their seqs, and then all their nonces. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
 {
-    const size_t count = summary->count / 2; /* the rest is all seqs, then all nonces */
+    const size_t count = summary->count / 2;
     accepted_token *accepted = jobq__alloc(count ? count * sizeof(*accepted) : 1);
 
     if (!accepted)
@@ -289,7 +299,7 @@ int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
     qsort(accepted, count, sizeof(*accepted), compare_seq);
     for (size_t i = 0; i < exchange->settle_count; i++)
         exchange->settle[i].result =
-            match_token(exchange->settle[i].token, accepted, count) ? 0 : JOBQ_ELEASE;
+            consume_token(exchange->settle[i].token, accepted, count) ? 0 : JOBQ_ELEASE;
     jobq__free(accepted);
     return 0;
 }

@@ -47,6 +47,8 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
 }
 
+/* Builds a statement that only stores the push as a message, from which a worker creates the job
+ * after the commit. The application's transaction then locks nothing, not even a unique key. */
 static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
 {
     bool out_of_memory = false;
@@ -62,8 +64,9 @@ static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH_DEFERRED, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
- * id. */
+/* Builds the statement that completes a job, provided that the worker still has the reservation
+ * that the token identifies. With keep_tombstone, the done job is kept without its body, to detect
+ * a repeated push of its id. */
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
@@ -84,6 +87,8 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
+/* Sets params->statement. Exactly one of params->sql, ->push and ->done is set. `sql` is a query of
+ * the dialect below, which only needs the schema's name filled in. */
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 {
     if (params->sql)
@@ -94,6 +99,8 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
                                     : build_push(store, params);
 }
 
+/* Reads the schema version and a number that identifies the store's database. They are used to
+ * check that the application is connected to the same one. */
 static int identify(void *store, jobq_database *database)
 {
     enum { ID, VERSION, COLUMNS };
@@ -106,6 +113,8 @@ static int identify(void *store, jobq_database *database)
     return rc;
 }
 
+/* The other queries that the core runs on the application's connection, for example to create a
+ * chain or batch there. */
 const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 5432,

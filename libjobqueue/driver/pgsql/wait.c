@@ -1,21 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting until a job may be ready.
- *
- * An idle worker registers in the `listener` table. Pushes notify only queues that have listeners,
- * so they cost no NOTIFY while all workers are busy. A push that started before the registration
- * notifies no one, so the worker polls twice more shortly after registering. An exchange (the call
- * that acknowledges finished jobs and reserves new ones) removes the registration once the worker
- * has been busy for a second.
- *
- * A client that waits for the end of one job registers under JOB_PREFIX and the job's id.
- * Behind a pooler there are no notifications, and the worker polls at growing intervals. Marks are
- * the positions at which index scans start (scan_start.c).
+ * Blocks an idle worker until one of its queues may have work, or a client until a job has ended.
  *
  * wait_loop() alternates between a check, which queries the store, and a sleep until a notification
- * or timer. A worker with many queues passes a watch (jobq_watch), whose queues are registered once
- * for many waits. A round is a run of the code that applies limits and advances flows, and it needs
- * a worker just as a job does.
+ * or timer. Behind a connection pooler there are no notifications, so it checks at growing
+ * intervals.
+ *
+ * The check also registers the connection in the table `listener`. Pushes notify only queues that
+ * have listeners, so they cost no NOTIFY while all workers are busy. A push that started before the
+ * registration notifies no one, so two more checks follow shortly after it. A client that waits for
+ * a job registers as if for a queue named JOB_PREFIX plus the job's id.
+ *
+ * Terms:
+ * - exchange: the call between two waits that acknowledges finished jobs and reserves new ones. It
+ *   removes the registration once the worker has been busy for a second.
+ * - round: a run of the code that applies a queue's limits and advances its flows. It needs a
+ *   worker just as a job does.
+ * - watch: the list of queues of a worker that has many. It is registered once for many waits, and
+ *   one query finds those of its queues that have work.
+ * - control version: a counter of pauses, restarts and cancel requests.
+ * - mark: the position at which an index scan starts, to skip deleted rows (scan_start.c).
  */
 #include <jobqueue/sys/array.h>
 #include <poll.h>
@@ -34,7 +38,7 @@ enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notifica
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
     WATCH_TTL_MS = 600000,            /* likewise for the queues of a watch */
-    RENEW_MARGIN_US = 35000000,       /* renew it when less than this remains */
+    RENEW_MARGIN_US = 35000000,       /* renew a registration that expires within this time */
     MAX_CHECK_INTERVAL_US = 30000000, /* maximum interval between checks */
     EMPTY_VALID_US = 20000000,        /* how long an exchange's "empty" result is trusted */
     CONTROL_POLL_MS = 900,            /* maximum interval when polling for pauses and restarts */
@@ -46,8 +50,8 @@ enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 
 typedef struct {
     const jobq_wait *params;
-    int64_t hash;          /* of the queues */
-    int64_t end_us;        /* INT64_MAX = none */
+    int64_t hash;          /* of the queues and the job, to tell if they are registered */
+    int64_t end_us;        /* when the wait times out; INT64_MAX = never */
     int64_t due_us;        /* when the next delayed job or round is due */
     int64_t next_check_us; /* time of the next scheduled check */
     int recheck_index;     /* index into recheck_us; RECHECKS when finished */
@@ -65,17 +69,21 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
-void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
-                                 int64_t next_delayed_ms)
+/* Remembers two facts about an exchange for the next wait:
+ * - Whether it reserved nothing although the last check had found work (see end_wait_with_jobs).
+ * - Whether it left the queues empty while this connection was registered (see
+ *   can_skip_first_check). */
+void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
+                                   size_t reserved, int64_t next_delayed_ms)
 {
     if (reserved > 0)
         store->locked_backoff_ms = 0;
-    store->fetch_missed = store->check_found_job && reserved == 0;
+    store->ready_job_seems_locked = store->check_found_job && reserved == 0;
     store->check_found_job = false;
-    store->empty_us = 0;
+    store->found_empty_us = 0;
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
-    store->empty_us = jobq__clock_mono_us();
+    store->found_empty_us = jobq__clock_mono_us();
     store->empty_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
                                               /* include_internal */ false);
     store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
@@ -106,6 +114,7 @@ static int register_watch(pgsql_store *store, const jobq_watch *watch)
     return 0;
 }
 
+/* Stores in the watch which of its queues have work, and when more is due. */
 static int find_work(pgsql_store *store, jobq_watch *watch)
 {
     pgsql_params args = {0};
@@ -128,8 +137,8 @@ int jobq__pgsql_watch(void *store, jobq_watch *watch)
     return rc ? rc : jobq__pgsql_leave(store, find_work(store, watch));
 }
 
-/* Updates the output of the watch, if there is one. */
-static int check_watch(pgsql_store *store, jobq_watch *watch)
+/* Registers the watch if necessary, and finds its queues that have work. `watch` may be NULL. */
+static int refresh_watch(pgsql_store *store, jobq_watch *watch)
 {
     int rc;
 
@@ -139,6 +148,7 @@ static int check_watch(pgsql_store *store, jobq_watch *watch)
     return rc ? rc : find_work(store, watch);
 }
 
+/* Makes the wait end at `due_us`, or earlier if a watched queue has work by then. */
 static void set_timer(wait_state *state, int64_t due_us)
 {
     const jobq_watch *watch = state->params->watch;
@@ -155,7 +165,7 @@ static bool must_register(const pgsql_store *store, const wait_state *state)
             store->listener_hash != state->hash);
 }
 
-static void record_registration(pgsql_store *store, const wait_state *state)
+static void mark_registered(pgsql_store *store, const wait_state *state)
 {
     bool is_new = store->listener_expires_us == 0 || store->listener_hash != state->hash;
 
@@ -170,7 +180,8 @@ static bool has_control_changed(const pgsql_store *store, const jobq_wait *param
     return params->control_version && *params->control_version != store->control_version;
 }
 
-/* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist. */
+/* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist, otherwise 0 or an
+ * error. */
 static int check_job(pgsql_store *store, const wait_state *state)
 {
     pgsql_params args = {0};
@@ -217,19 +228,20 @@ static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_ma
     if (rc < 0)
         return rc;
     if (registering)
-        record_registration(store, state);
+        mark_registered(store, state);
     return 0;
 }
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
- * nothing was found, or an error. */
+/* Queries the store for work, and sets the timer for work that is due later. Returns
+ * JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if nothing was
+ * found, or an error. */
 static int check_store(pgsql_store *store, wait_state *state)
 {
-    const int64_t due_mark = jobq__pgsql_due_mark(store);
+    const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
     int64_t row[POLL_COLUMNS], due_ms;
     int rc = call_poll(store, state, due_mark, row);
 
-    rc = rc ? rc : check_watch(store, state->params->watch);
+    rc = rc ? rc : refresh_watch(store, state->params->watch);
     if (rc < 0)
         return rc;
     if (state->params->watch && state->params->watch->is_due)
@@ -240,16 +252,18 @@ static int check_store(pgsql_store *store, wait_state *state)
     if (row[POLL_ROUND_AT] > 0 && (due_ms == 0 || row[POLL_ROUND_AT] < due_ms))
         due_ms = row[POLL_ROUND_AT];
     set_timer(state, to_monotonic_us(due_ms, row[POLL_NOW]));
-    jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
-                                 row[POLL_NOW]);
+    jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
+                             row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
     if (row[POLL_READY] || (due_ms > 0 && due_ms <= row[POLL_NOW]))
         return JOBQ_WAIT_JOBS;
-    store->wakeup_count = 0; /* other workers have reserved the jobs they announced */
+
+    /* No job is ready, so other workers have taken those that pending notifications announced. */
+    store->wakeup_count = 0;
     return has_control_changed(store, state->params) ? JOBQ_WAIT_CONTROL : check_job(store, state);
 }
 
-/* Scans the queues from the start, ignores row locks, and does not register a listener. */
+/* Sets *ready_out to whether one of the queues has a ready job, even a locked one. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out)
 {
@@ -279,6 +293,7 @@ static int start_listening(pgsql_store *store)
     return store->listening ? 0 : jobq__error_code();
 }
 
+/* Returns whether this wait is for the queue or job that a notification names. */
 static bool is_awaited(const wait_state *state, const char *payload)
 {
     const jobq_wait *params = state->params;
@@ -297,7 +312,9 @@ typedef struct {
     bool ready, due_earlier, control_changed;
 } notifications;
 
-/* A payload's first character is its type. A wakeup asks one chosen worker to fetch (wakeup.c). */
+/* Consumes the notifications that libpq has received, and returns what they mean for this wait. A
+ * payload's first character is its type. A wakeup asks one chosen worker to fetch. The others start
+ * a timer, and step in unless an acknowledgement cancels it (wakeup.c). */
 static notifications drain_notifications(pgsql_store *store, const wait_state *state)
 {
     notifications seen = {false, false, false};
@@ -309,8 +326,9 @@ static notifications drain_notifications(pgsql_store *store, const wait_state *s
         if (payload[0] == PG_NOTIFY_CONTROL) {
             seen.control_changed = true;
         } else if (payload[0] == PG_NOTIFY_WAKEUP) {
-            if (is_awaited(state, jobq__pgsql_wakeup_queue(payload + 1)))
-                seen.ready |= !jobq__pgsql_wakeup_start(store, payload + 1);
+            if (is_awaited(state, jobq__pgsql_wakeup_queue(payload + 1)) &&
+                !jobq__pgsql_wakeup_start(store, payload + 1))
+                seen.ready = true; /* there is no room for the timer, so fetch now */
         } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED) {
             jobq__pgsql_wakeup_cancel(store, payload + 1);
         } else if (payload[0] && is_awaited(state, payload + 1)) {
@@ -330,6 +348,7 @@ static int64_t max_poll_interval_ms(const jobq_wait *params)
                                                                         : params->poll_ms;
 }
 
+/* Sets the time of the next check, which happens even if no notification arrives. */
 static void schedule_check(const pgsql_store *store, wait_state *state)
 {
     int64_t now_us = jobq__clock_mono_us();
@@ -351,7 +370,8 @@ static void schedule_check(const pgsql_store *store, wait_state *state)
 /* The polled descriptors. The caller makes FD_WAKE readable to end the wait. */
 enum { FD_WAKE, FD_SERVER, FD_COUNT };
 
-static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[FD_COUNT])
+static int poll_descriptors(const pgsql_store *store, const wait_state *state,
+                            struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
     int64_t until = jobq__min(state->next_check_us, state->due_us);
@@ -363,7 +383,15 @@ static int poll_once(const pgsql_store *store, const wait_state *state, struct p
     return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
 }
 
-enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOBS, SLEEP_CONTROL };
+/* Why a sleep has ended. */
+enum {
+    SLEEP_AGAIN,   /* nothing relevant has happened */
+    SLEEP_CHECK,   /* it is time to query the store */
+    SLEEP_WOKEN,   /* FD_WAKE is readable */
+    SLEEP_TIMEOUT, /* the wait has timed out */
+    SLEEP_JOBS,    /* work was announced or has become due */
+    SLEEP_CONTROL  /* a change of the control version was announced */
+};
 
 /* Sleeps until the next event or timer. Returns a SLEEP_ value or an error. */
 static int sleep_once(pgsql_store *store, const wait_state *state)
@@ -374,7 +402,7 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     const bool notified = seen.ready | seen.due_earlier | seen.control_changed;
     int64_t now_us;
 
-    if (!notified && poll_once(store, state, fds) < 0)
+    if (!notified && poll_descriptors(store, state, fds) < 0)
         return jobq__error_wait_failed("postgresql");
     if (fds[FD_WAKE].revents)
         return SLEEP_WOKEN;
@@ -394,8 +422,9 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
-/* Whether the last exchange covered the queues of this wait. With a watch, an exchange on any
- * ordinary queue counts, because the caller then includes all that have work. */
+/* Returns whether the last exchange covered the queues of this wait. A worker with a watch fetches
+ * from all queues that have work, so any list except the empty one counts. The internal queues for
+ * `failed` callbacks are ignored, because only some exchanges include them. */
 static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
 {
     if (params->watch)
@@ -406,24 +435,22 @@ static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *param
 
 /* The first check can be skipped if an exchange has just found the queues empty and any later push
  * would have sent a notification. */
-static bool can_skip_first_check(pgsql_store *store, wait_state *state)
+static bool can_skip_first_check(const pgsql_store *store, const wait_state *state)
 {
     const int64_t now_us = jobq__clock_mono_us();
     const bool is_registered = store->listening && !must_register(store, state) &&
                                !must_register_watch(store, state->params->watch);
+    /* Just after a registration, a push that did not see it may still commit. */
     const bool registered_recently = now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1];
-    const bool is_still_empty = store->empty_us != 0 &&
-                                now_us - store->empty_us <= EMPTY_VALID_US &&
+    const bool is_still_empty = store->found_empty_us != 0 &&
+                                now_us - store->found_empty_us <= EMPTY_VALID_US &&
                                 now_us < store->empty_due_us;
 
     if (state->job[0] || has_control_changed(store, state->params))
         return false;
     if (!is_registered || registered_recently)
         return false;
-    if (!is_still_empty || !were_queues_fetched(store, state->params))
-        return false;
-    set_timer(state, store->empty_due_us);
-    return true;
+    return is_still_empty && were_queues_fetched(store, state->params);
 }
 
 static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
@@ -434,14 +461,14 @@ static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
 /* Ends the wait after a check has found a ready job. If the previous wait ended the same way and
  * the exchange after it reserved nothing, another transaction has locked the job. In that case this
  * function sleeps first, to avoid a busy loop. */
-static int report_ready(pgsql_store *store, wait_state *state)
+static int end_wait_with_jobs(pgsql_store *store, wait_state *state)
 {
     int rc = SLEEP_JOBS;
 
-    if (store->fetch_missed && has_control_changed(store, state->params))
+    if (store->ready_job_seems_locked && has_control_changed(store, state->params))
         return JOBQ_WAIT_CONTROL;
     store->check_found_job = true;
-    if (store->fetch_missed) {
+    if (store->ready_job_seems_locked) {
         store->wakeup_count = 0;
         state->due_us =
             jobq__clock_mono_us() +
@@ -449,7 +476,7 @@ static int report_ready(pgsql_store *store, wait_state *state)
                 1000;
         state->next_check_us = INT64_MAX;
         if (state->params->watch)
-            state->params->watch->is_due = false; /* the output will be stale */
+            state->params->watch->is_due = false; /* unknown after the sleep */
         do
             rc = sleep_once(store, state);
         while (rc == SLEEP_AGAIN || rc == SLEEP_CHECK);
@@ -457,17 +484,20 @@ static int report_ready(pgsql_store *store, wait_state *state)
     return rc < 0 ? rc : wait_results[rc];
 }
 
+/* Returns a JOBQ_WAIT_* value or an error. */
 static int wait_loop(pgsql_store *store, wait_state *state)
 {
     bool skip_check = can_skip_first_check(store, state);
 
+    if (skip_check)
+        set_timer(state, store->empty_due_us);
     for (;;) {
         int rc = skip_check ? 0 : check_store(store, state);
 
         skip_check = false;
         if (rc != 0)
-            return rc == JOBQ_WAIT_JOBS ? report_ready(store, state) : rc;
-        store->fetch_missed = false; /* no locked job remains */
+            return rc == JOBQ_WAIT_JOBS ? end_wait_with_jobs(store, state) : rc;
+        store->ready_job_seems_locked = false;
         schedule_check(store, state);
         do
             rc = sleep_once(store, state);
@@ -504,17 +534,19 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     if (rc == 0) {
         notifications seen = drain_notifications(store, &state);
 
+        /* After a notification, the queues no longer count as empty, which forces a first check. */
         if (seen.ready || seen.due_earlier || seen.control_changed ||
             jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us())
-            store->empty_us = 0;
+            store->found_empty_us = 0;
         rc = wait_loop(store, &state);
     }
-    store->empty_us = 0;
+    store->found_empty_us = 0;
     store->wait_ended_us = jobq__clock_mono_us();
     return jobq__pgsql_leave(store, rc);
 }
 
-/* With a watch, the worker listens to the queue "" (register_watch() in notify.sql). */
+/* Returns a JOBQ_WAIT_* value or an error. A worker with a watch registers for the single queue "".
+ * While it is registered there, the server notifies it for all queues of the watch. */
 int jobq__pgsql_wait(void *store, const jobq_wait *params)
 {
     static const jobq_slice unnamed = {"", 0};

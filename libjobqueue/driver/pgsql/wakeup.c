@@ -19,6 +19,7 @@
 enum { MIN_DELAY_US = 20000, SPREAD_PER_LISTENER_US = 5000, MAX_SPREAD_LISTENERS = 50 };
 enum { FIELD_LISTENER_COUNT = 2, FIELD_QUEUE = 3 };
 
+/* Returns the rest of the payload from the given field on. Fields count from 0. */
 static const char *find_field(const char *payload, int index)
 {
     for (; index > 0 && *payload; payload++)
@@ -32,6 +33,8 @@ const char *jobq__pgsql_wakeup_queue(const char *payload)
     return find_field(payload, FIELD_QUEUE);
 }
 
+/* Starts the timer of a received wakeup. For the chosen listener it is due at once. Returns false
+ * if the wakeup cannot be stored, in which case the caller must fetch now. */
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 {
     unsigned long listeners = strtoul(find_field(payload, FIELD_LISTENER_COUNT), NULL, 10);
@@ -64,6 +67,7 @@ void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload)
             remove_at(store, i);
 }
 
+/* Returns when the first timer is due on the monotonic clock, or INT64_MAX if there is none. */
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
 {
     int64_t next_us = INT64_MAX;
@@ -85,8 +89,10 @@ static bool is_due_for_queues(const pgsql_wakeup *wakeup, const jobq_slice *queu
     return false;
 }
 
-void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
-                             size_t count)
+/* Removes the due wakeups of these queues from the list and adds them as a parameter of a fetch,
+ * which broadcasts their acknowledgements. */
+void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
+                                  size_t count)
 {
     const int64_t now_us = jobq__clock_mono_us();
     size_t due_count = 0;

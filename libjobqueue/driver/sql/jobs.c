@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts result rows to job records, and pages through job listings. The SQL drivers share this
- * code and supply the queries; sql.h documents each function. A job's rank encodes its priority,
- * its seq is its primary key, and its fence is a number that grows with each delivery. A nonce is a
- * random number that identifies one reservation.
+ * Converts between result rows and jobs, and pages through job listings. The SQLite, PostgreSQL and
+ * MySQL drivers share this code and supply the queries. Each enumeration lists the columns of a
+ * query in order. Results are allocated in a jobq_batch, the caller's output buffer.
+ *
+ * A job's seq is its primary key, and its rank is the sort key that encodes its priority. A job
+ * that waits for a concurrency or rate limit is blocked. It stands in a line, its lane, until it is
+ * admitted, that is, made ready.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>
@@ -117,6 +120,7 @@ int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out)
     return rc < 0 ? rc : add_job(rows, out);
 }
 
+/* Decodes a listing's cursor into the sort key after which the page starts. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
 {
     const int64_t lowest = INT64_C(-4000000000000000000); /* can be negated without overflow */
@@ -135,6 +139,8 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
     return rc;
 }
 
+/* Reads up to list->limit jobs. The query asks for one more. If that row exists, list->next is set
+ * to the cursor of the next page. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
 {
     int rc;
@@ -157,6 +163,7 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
     return rc;
 }
 
+/* Reads a worker's reservations. The nonce is a random number that identifies one of them. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 {
     enum { ID, QUEUE, SEQ, NONCE, USES_JOURNAL, CANCEL };
@@ -187,18 +194,18 @@ static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf 
         ADMISSION,
         ATTEMPTED,
         ENQUEUED_AT,
-        FIRST,
+        GOES_FIRST,
         RANK,
-        TIME,
+        AVAILABLE_AT,
         SEQ,
         BODY
     };
     jobq_peeked_job job = {.admission = (uint8_t)row->integer(row, ADMISSION),
                            .was_attempted = row->integer(row, ATTEMPTED) != 0,
                            .enqueued_at_ms = row->integer(row, ENQUEUED_AT),
-                           .goes_first = row->integer(row, FIRST) != 0,
+                           .goes_first = row->integer(row, GOES_FIRST) != 0,
                            .priority = jobq__sql_priority(row->integer(row, RANK)),
-                           .available_at_ms = row->integer(row, TIME),
+                           .available_at_ms = row->integer(row, AVAILABLE_AT),
                            .sequence = row->integer(row, SEQ)};
 
     if (!row->copy(row, ID, out, &job.id) || !row->copy(row, NAME, out, &job.name) ||
@@ -209,6 +216,8 @@ static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf 
     return 0;
 }
 
+/* Reads the result of a peek, which looks at waiting jobs without reserving them. Each range of the
+ * request selects the first jobs of one lane, and its rows are adjacent. */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek)
 {
     enum { RANGE };
@@ -230,14 +239,29 @@ int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek)
     return rc;
 }
 
+/* Reads the current row as an entry of the journal, the table of job events that limits and flows
+ * have yet to process. */
 int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry)
 {
-    enum { SEQ, KIND, GROUP, OLD, NEW, EVENT, REASON, COUNT, MARK, ID, HEADER, DATA };
+    enum {
+        SEQ,
+        KIND,
+        GROUP,
+        OLD_ADMISSION,
+        NEW_ADMISSION,
+        EVENT,
+        REASON,
+        COUNT,
+        MARK,
+        ID,
+        HEADER,
+        DATA
+    };
 
     *entry = (jobq_journal_entry){.position = {row->integer(row, SEQ)},
                                   .kind = (uint8_t)row->integer(row, KIND),
-                                  .old_admission = (uint8_t)row->integer(row, OLD),
-                                  .new_admission = (uint8_t)row->integer(row, NEW),
+                                  .old_admission = (uint8_t)row->integer(row, OLD_ADMISSION),
+                                  .new_admission = (uint8_t)row->integer(row, NEW_ADMISSION),
                                   .event = (uint8_t)row->integer(row, EVENT),
                                   .reason = (uint8_t)row->integer(row, REASON),
                                   .count = row->integer(row, COUNT),
@@ -248,6 +272,8 @@ int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journa
     return 0;
 }
 
+/* Frees `array` and returns a copy in the batch. Returns NULL if the array is empty, if *rc is
+ * already an error, or if memory runs out, which sets *rc. */
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
 {
     void *copy = NULL;
@@ -265,6 +291,7 @@ void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
     return copy;
 }
 
+/* Reads the named values that are stored with a job. The caller has advanced to the first row. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params)
 {
     enum { KEY, VALUE };
@@ -289,6 +316,7 @@ jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch)
     return batch ? (jobq__sql_batch_end){batch->last, batch->count} : (jobq__sql_batch_end){0};
 }
 
+/* Removes the jobs that were added since jobq__sql_end_of_batch() returned `end`. */
 void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end)
 {
     if (!batch)
@@ -301,10 +329,12 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end)
         batch->first = NULL;
 }
 
+/* Converts a job into the parameters of the INSERT that copies it into another store. */
 void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES])
 {
     const jobq_counters *c = &job->counters;
     const bool is_admitted = job->admission & JOBQ_ADMISSION_ADMITTED;
+    /* An admitted job sorts just before the other jobs of its priority. */
     const int rank = jobq__sql_rank(job->priority) - (is_admitted ? 1 : 0);
     const jobq_slice strings[] = {job->id, job->name, job->unique, job->group};
     const jobq_slice blobs[] = {job->header, job->body, job->awaited, job->error,
@@ -337,6 +367,7 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
         *out++ = jobq__sql_integer(others[i]);
 }
 
+/* Does the same for a journal entry. */
 void jobq__sql_entry_values(const jobq_journal_entry *entry, jobq_param out[JOBQ__SQL_ENTRY_VALUES])
 {
     const int64_t numbers[] = {entry->kind,  entry->old_admission, entry->new_admission,

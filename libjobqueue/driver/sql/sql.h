@@ -9,8 +9,15 @@
  * Times are milliseconds since 1970 on the store's clock. Unless stated otherwise, a function
  * returns 0, or sets the last error and returns its code. The driver frees the result.
  *
- * doc/reference/glossary.md defines the terms, and jobq_record in driver/interface.h the fields of
- * a job that the columns are named after.
+ * A job's columns are named after the fields of jobq_record (driver/interface.h).
+ *
+ * Terms:
+ * - batch: the caller's output buffer, in which results are allocated.
+ * - blocked: waiting for a concurrency or rate limit. Such a job stands in a line, its lane, until
+ *   it is admitted, that is, made ready.
+ * - journal: the table of job events that limits and flows have yet to process.
+ * - settlement: the outcome that a worker reports for a job.
+ * - exchange: the call that stores settlements and reserves new jobs.
  */
 #ifndef JOBQ_DRIVER_SQL_H
 #define JOBQ_DRIVER_SQL_H
@@ -22,7 +29,8 @@
 
 /* Jobs are delivered in ascending order of rank. Each priority has two ranks: the even one for jobs
  * that have waited for a limit and been admitted, and the odd one for all others. An admission
- * stores `rank & ~1`, and `rank | 1` undoes that when the job has to wait again. */
+ * stores `rank & ~1`, and `rank | 1` undoes that when the job has to wait again. For example, the
+ * top priority 9 has the ranks 0 and 1, and priority 0 has 18 and 19. */
 enum { JOBQ__RANKS = 20 };
 
 /* Returns the rank of a job that is not admitted. */
@@ -39,8 +47,9 @@ static inline uint8_t jobq__sql_priority(int64_t rank)
 /* ---- lease tokens ---------------------------------------------------------------------------- */
 
 /* A lease token identifies one reservation of a job. `seq` is the job's primary key. `nonce` is a
- * random number chosen for each reservation. `uses_journal` says that the job has a group or is
- * journaled. Only the MySQL driver sets it, to choose a statement before it has read the job. */
+ * random number chosen for each reservation. `uses_journal` says that the job's settlement may have
+ * to write to the journal. Only the MySQL driver sets it, to choose a statement before it has read
+ * the job. */
 enum { JOBQ__TOKEN_SEQ, JOBQ__TOKEN_USES_JOURNAL, JOBQ__TOKEN_NONCE };
 
 static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
@@ -113,24 +122,25 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 /* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
-/* Reads the jobs of some or all ranges of a peek. The rows of one range are adjacent. Columns: the
- * range's index, id, name, header, lane, admission, was_attempted, enqueued_at, goes_first, rank,
- * available_at, seq, body. */
+/* Reads the result of a peek, which looks at waiting jobs without reserving them. The rows for one
+ * of peek->ranges are adjacent. Columns: the range's index, id, name, header, lane, admission,
+ * was_attempted, enqueued_at, goes_first, rank, available_at, seq, body. */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
 /* Reads a journal entry from the current row. Columns: seq, kind, group_name, old_admission,
  * new_admission, event, reason, job_count, mark, id, header, data. */
 int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry);
 
-/* Reads the current row and all later ones into params->items. Columns: key, value. */
+/* Reads the named values that are stored with a job into params->items. The caller has already
+ * advanced to the first row. Columns: key, value. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
 /* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
  * memory, and copies nothing if *rc is already an error. */
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
 
-/* A saved position in a batch. A failed exchange (the call that acknowledges finished jobs and
- * reserves new ones) uses it to remove the jobs that it added. The batch may be NULL. */
+/* A saved position in a batch. A failed exchange uses it to remove the jobs that it added.
+ * The batch may be NULL. */
 typedef struct {
     jobq_record *last;
     size_t count;
@@ -157,10 +167,12 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
  * cancelled, retrying. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
-/* Columns: the count, and the last job's lane, rank, time and seq. An empty page needs no row. */
+/* Reads one page of a count of unfinished jobs. Columns: the count, and the last job's lane, rank,
+ * time and seq. An empty page needs no row. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
 
-/* Replaces the output of the watch. The columns are the arguments of jobq__watch_report. */
+/* Stores in `watch` which of its queues have work. Columns: queue, the milliseconds until the work
+ * is due, and the milliseconds for which another process has locked it. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 
 /* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
@@ -172,8 +184,8 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
  * control version counts pauses, restarts and cancel requests; the generation only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
-/* Reads entries until they have the range's weight. The columns are the queue, label, time, weight,
- * the sums, the peak and the data. */
+/* Reads entries of the dashboard's activity log until their weights (sizes) add up to
+ * range->weight. Columns: queue, label, time, weight, the sums, peak, data. */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range);
 
 /* ---- parameters ------------------------------------------------------------------------------ */

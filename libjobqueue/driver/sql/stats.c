@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts result rows to queue names, job counts, worker records, pauses and activity. The SQL
- * drivers share this code and supply the queries; sql.h documents each function. The control
- * version counts pauses, restarts and cancel requests; the generation counts only restarts.
+ * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQLite,
+ * PostgreSQL and MySQL drivers share this code and supply the queries. Each enumeration lists the
+ * columns of a query in order. rows->next() returns 1 for a row, 0 at the end, or an error.
  */
 #include "driver/sql/sql.h"
 #include "driver/watch.h"
@@ -52,6 +52,8 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
     return 0;
 }
 
+/* A large queue is counted in pages. This reads one page's count, and the index position of its
+ * last job, after which the next page starts. Without a row, `page` is unchanged. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
 {
     enum { COUNT, LANE, RANK, TIME, SEQ };
@@ -66,6 +68,8 @@ int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
     return rows->copy(rows, LANE, page->out, &page->lane) ? 0 : jobq__error_nomem();
 }
 
+/* Stores in `watch` which of a worker's queues have work. A row says in how many milliseconds the
+ * work is due, and for how many another process has locked (claimed) it. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
 {
     enum { QUEUE, DUE_IN, CLAIMED_FOR };
@@ -78,7 +82,7 @@ int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
         jobq__watch_report(watch, queue, rows->integer(rows, DUE_IN),
                            rows->integer(rows, CLAIMED_FOR));
     jobq__batch_free(&names);
-    return rc > 0 ? jobq__error_nomem() : rc;
+    return rc > 0 ? jobq__error_nomem() : rc; /* only a failed copy stops at a row */
 }
 
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
@@ -123,6 +127,8 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
     return rc;
 }
 
+/* Reads one row per pause. Every row repeats two counters: the control version counts pauses,
+ * restarts and cancel requests, and the generation only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 {
     enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL, ATTRIBUTION };
@@ -138,9 +144,10 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
         control->now_ms = rows->integer(rows, NOW);
         control->control_version = rows->integer(rows, CONTROL_VERSION);
         control->generation = rows->integer(rows, GENERATION);
-        /* A NULL name means that nothing is paused, and an empty one that all queues are. */
+        /* If nothing is paused, there is a single row whose name is NULL. */
         if (!pause->queue.p)
             continue;
+        /* A pause of all queues has an empty name in SQL, and a NULL one in jobq_pause. */
         if (pause->queue.n == 0)
             pause->queue.p = NULL;
         pause->until_ms = rows->integer(rows, UNTIL);
@@ -152,15 +159,17 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
     return rc;
 }
 
+/* Reads entries of the dashboard's activity log until their weights add up to range->weight. A
+ * weight is an entry's size, and is usually 1. */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range)
 {
     enum { QUEUE, LABEL, AT, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA };
     jobq_activity **link = &range->entries;
-    int64_t left = range->weight;
+    int64_t weight_left = range->weight;
     int rc = 0;
 
     range->entries = NULL;
-    while (left > 0 && (rc = rows->next(rows)) > 0) {
+    while (weight_left > 0 && (rc = rows->next(rows)) > 0) {
         jobq_activity *entry = jobq_batch_alloc(range->out, sizeof(*entry));
 
         if (!entry || !rows->copy(rows, QUEUE, range->out, &entry->queue) ||
@@ -173,7 +182,7 @@ int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range)
         for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
             entry->sums[i] = rows->integer(rows, SUMS + i);
         entry->peak = rows->integer(rows, PEAK);
-        left -= entry->weight > 1 ? entry->weight : 1;
+        weight_left -= entry->weight > 1 ? entry->weight : 1;
         *link = entry;
         link = &entry->next;
     }

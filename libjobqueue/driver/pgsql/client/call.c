@@ -2,6 +2,10 @@
  *
  * Executes statements with a deadline. libpq's blocking functions have no timeout, so only its
  * asynchronous API is used. Input is consumed while sending, to avoid a deadlock with the server.
+ *
+ * A statement is repeated after a deadlock or serialization failure. The `run` functions need an
+ * open connection. The `call` functions also connect if necessary, and disconnect after an error
+ * that leaves the connection unusable.
  */
 #include <errno.h>
 #include <poll.h>
@@ -38,6 +42,8 @@ static int wait_socket(const PGconn *conn, short events, int64_t deadline_us)
     }
 }
 
+/* Writes the request to the socket, and sets store->sent once all of it is written. Only then can
+ * the server have executed it. */
 static int flush(pgsql_store *store)
 {
     int rc;
@@ -93,7 +99,10 @@ static bool is_reliable(const pgsql_store *store, const PGresult *res)
            (!is_success(res) || PQstatus(store->conn) != CONNECTION_BAD);
 }
 
-/* Reads all results, because the server commits after it has sent the rows. */
+/* Sends the pending request, and sets *res_out to its first error or else its last result. It reads
+ * to the end, because the server commits after it has sent the rows. Returns 0 even if the result
+ * is an error. Without a reliable reply, it returns JOBQ_ETIMEOUT or JOBQ_EIO and does not set the
+ * last error. */
 static int read_results(pgsql_store *store, PGresult **res_out)
 {
     static const char admin_shutdown[] = "57P01";
@@ -134,7 +143,7 @@ static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
 {
     bool in_doubt = is_write && store->sent;
 
-    store->host_index++; /* try this host last */
+    store->host_index++; /* the next connection starts with the next host */
     if (store->pid) {
         store->lost_pid = store->pid;
         store->lost_backend_start_us = store->backend_start_us;
@@ -145,7 +154,9 @@ static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-static int set_values(pgsql_params *args)
+/* Fills in the arrays of pointers and formats that libpq takes. This is done last, because the
+ * buffer can move while parameters are added. */
+static int finish_params(pgsql_params *args)
 {
     if (args->bytes.failed)
         return jobq__error_nomem();
@@ -162,8 +173,10 @@ static int set_values(pgsql_params *args)
     return 0;
 }
 
-/* Returns the cache entry of a query, and creates it at first use. NULL: out of memory. */
-static pgsql_statement *find_statement(pgsql_store *store, const char *sql)
+/* Returns the cache entry of a query, or NULL if out of memory. Queries are string constants and
+ * are compared by address. The cache has more entries than the driver has queries, so the search
+ * always ends. */
+static pgsql_statement *find_or_add_statement(pgsql_store *store, const char *sql)
 {
     pgsql_statement *statement = store->statements;
 
@@ -191,7 +204,8 @@ static int expect_success(pgsql_store *store)
     return rc;
 }
 
-/* A statement is prepared only at its second use, so that a single use takes one round trip. */
+/* Passes a statement to libpq for execution. A statement is prepared only at its second use, so
+ * that a single use takes one round trip. Behind a connection pooler it is never prepared. */
 static int send_statement(pgsql_store *store, pgsql_statement *statement, const pgsql_params *args)
 {
     char name[24];
@@ -217,7 +231,8 @@ static int send_statement(pgsql_store *store, pgsql_statement *statement, const 
     return queued ? 0 : jobq__pgsql_connection_error(store, /* in_doubt */ false);
 }
 
-/* Returns TRY_AGAIN after a transient error, if `may_retry` is set. */
+/* Returns 0 with the result in *res_out, or an error. If `may_retry` is set, a deadlock or
+ * serialization failure returns TRY_AGAIN instead. */
 static int read_statement_result(pgsql_store *store, bool is_write, bool may_retry,
                                  PGresult **res_out)
 {
@@ -248,12 +263,12 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {
     const bool is_write = lost_reply == PG_REPORT_UNKNOWN;
-    pgsql_statement *statement = find_statement(store, sql);
+    pgsql_statement *statement = find_or_add_statement(store, sql);
     pgsql_params none = {0};
     int rc;
 
     args = args ? args : &none;
-    rc = statement ? set_values(args) : jobq__error_code();
+    rc = statement ? finish_params(args) : jobq__error_code();
     for (int attempt = 1; rc == 0; attempt++) {
         const bool may_retry = attempt < MAX_ATTEMPTS && jobq__clock_mono_us() < store->deadline_us;
 
@@ -268,7 +283,8 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
     return rc;
 }
 
-static int read_integers(PGresult *res, int64_t *values, int count)
+/* Copies the first `count` columns of the first row, or zeros if there is no row. Returns 0. */
+static int read_integers_and_free(PGresult *res, int64_t *values, int count)
 {
     for (int i = 0; i < count; i++)
         values[i] = PQntuples(res) > 0 ? jobq__pgsql_integer(res, 0, i) : 0;
@@ -282,7 +298,7 @@ int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *
     PGresult *res = NULL;
     const int rc = jobq__pgsql_run(store, sql, args, lost_reply, &res);
 
-    return rc ? rc : read_integers(res, values, count);
+    return rc ? rc : read_integers_and_free(res, values, count);
 }
 
 int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
@@ -305,7 +321,7 @@ int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params 
     pgsql_rows rows;
     const int rc = jobq__pgsql_call(store, sql, args, lost_reply, &rows);
 
-    return rc ? rc : read_integers(rows.res, values, count);
+    return rc ? rc : read_integers_and_free(rows.res, values, count);
 }
 
 int jobq__pgsql_command(pgsql_store *store, const char *sql)

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens a connection. The driver tries each host itself, because libpq's asynchronous connect would
- * wait forever for an unresponsive host.
+ * Opens a connection: translates the DSN into libpq options, and finds a host that accepts.
+ *
+ * The driver tries each host itself, because libpq's asynchronous connect would wait forever for an
+ * unresponsive host. It gives each host a turn of at most TURN_MS. If host A has not answered by
+ * then, its attempt stays open while one for host B starts, and the first to succeed is used.
  */
 #include <jobqueue/sys/array.h>
 #include <limits.h>
@@ -69,7 +72,8 @@ typedef struct {
     int count;
 } option_list;
 
-/* If a name occurs twice, libpq uses the later value. */
+/* Appends an option, unless its value is NULL. If a name occurs twice, libpq uses the later
+ * value. */
 static void add_option(option_list *list, const char *name, const char *value)
 {
     if (!value || list->count >= MAX_OPTIONS)
@@ -78,7 +82,13 @@ static void add_option(option_list *list, const char *name, const char *value)
     list->values[list->count++] = value;
 }
 
-/* Returns the sslmode that ca, cert and verify require, or NULL if none of them is set. */
+/* Translates jobqueue's own TLS options (ca, cert and verify) into libpq's sslmode. Returns NULL if
+ * none of them is set. `verify` is true by default, and verify_explicit means that the user has set
+ * it. The first rule that applies decides:
+ * - An explicit verify=true gives verify-full.
+ * - A verifying mode from the DSN or the environment is kept.
+ * - A `ca` gives verify-full, unless verify=false.
+ * - Otherwise the connection is only encrypted. */
 static const char *required_sslmode(const jobq_driver_config *config)
 {
     const char *sslmode = jobq__dsn_option(config, "sslmode");
@@ -114,7 +124,9 @@ static bool has_root_crt(const char *home)
     return access(path, F_OK) == 0;
 }
 
-/* Whether libpq may have been given CAs. Its version decides how it finds the home directory. */
+/* Returns whether the user may have configured root certificates by libpq's own means, which the
+ * system's must not override. Depending on its version, libpq takes the home directory from $HOME
+ * or from the password database, so both are checked. */
 static bool has_libpq_ca(const jobq_driver_config *config)
 {
     struct passwd entry, *user = NULL;
@@ -150,7 +162,7 @@ static void add_all_options(option_list *list, const jobq_driver_config *config,
     add_option(list, "keepalives_idle", multiple_hosts ? "2" : "30");
     add_option(list, "keepalives_interval", multiple_hosts ? "1" : "10");
     add_option(list, "keepalives_count", "3");
-    /* On macOS, looking for Kerberos credentials crashes a forked process, like the dispatcher. */
+    /* On macOS, looking for Kerberos credentials crashes a process that has been forked. */
     add_option(list, "gssencmode", JOBQ__LINUX || getenv("PGGSSENCMODE") ? NULL : "disable");
     add_option(list, "user", config->user.n ? config->user.p : NULL);
     add_option(list, "password", config->password.p);
@@ -172,6 +184,7 @@ typedef struct {
     char host[HOST_MAX], port[8];
 } endpoint;
 
+/* Returns the comma-separated hosts. The option ?host= overrides those after "postgresql://". */
 static const char *host_list(const jobq_driver_config *config)
 {
     const char *option = jobq__dsn_option(config, "host");
@@ -218,6 +231,9 @@ static void parse_endpoint(const char *item, size_t length, endpoint *out)
         snprintf(out->port, sizeof(out->port), "%.*s", (int)(end - colon - 1), colon + 1);
 }
 
+/* Finds the host and port at a position of the host list. A DSN can list them as
+ * "postgresql://a:1,b:2/db" or as "?host=a,b&port=1,2". An empty string in *out leaves that value
+ * to libpq. */
 static void get_endpoint(const jobq_driver_config *config, size_t index, endpoint *out)
 {
     const char *ports = jobq__dsn_option(config, "port");
@@ -243,7 +259,8 @@ static void get_endpoint(const jobq_driver_config *config, size_t index, endpoin
 
 /* ---- connecting ------------------------------------------------------------------------------ */
 
-/* The server reports its shutdown, and an unreplicated commit, as mere warnings. */
+/* Sets store->broken if the server is ending the session, and store->unreplicated if it has stopped
+ * waiting for synchronous standbys to confirm a commit. Both arrive as mere warnings. */
 static void on_notice(void *user_data, const PGresult *notice)
 {
     const char *state = PQresultErrorField(notice, PG_DIAG_SQLSTATE);
@@ -268,7 +285,8 @@ static bool is_in_progress(const PGconn *conn)
     return conn && PQstatus(conn) != CONNECTION_BAD;
 }
 
-static int fail_attempt(PGconn **conn)
+/* Frees the attempt, and returns its error. */
+static int close_failed_attempt(PGconn **conn)
 {
     const int rc = jobq__pgsql_dial_error(PQerrorMessage(*conn), PQconnectionNeedsPassword(*conn));
 
@@ -324,7 +342,8 @@ static void poll_attempts(pgsql_store *store, attempt_list *attempts, int64_t ti
 }
 
 /* Starts an attempt for a host unless it has one. Then continues all attempts until one succeeds,
- * this host's fails, or `wait_ms` has passed. A slow host thus loses no time to the others. */
+ * this host's fails, or `wait_ms` has passed. Returns 0 if store->conn is now set. After an error,
+ * the host's element of `conns` is NULL unless its attempt is still in progress. */
 static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, int64_t wait_ms)
 {
     const int rc = attempts->conns[index] ? 0 : start_attempt(store, attempts, index);
@@ -341,7 +360,7 @@ static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, i
             return 0;
     }
     if (!is_in_progress(attempts->conns[index]))
-        return fail_attempt(&attempts->conns[index]);
+        return close_failed_attempt(&attempts->conns[index]);
     get_endpoint(store->config, index, &address);
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
                                   "postgresql: cannot connect to %s: no response within %lld ms",
@@ -360,8 +379,9 @@ static int check_server(pgsql_store *store)
                                   version / 10000, version / 100 % 100);
 }
 
-/* The hosts take turns until one accepts, all refuse in a row, or connect_timeout is used up. An
- * unresponsive host thus delays the others by only one turn, even one promoted meanwhile. */
+/* Gives the hosts their turns in rotation until one accepts, all refuse in a row, or
+ * connect_timeout is used up. A host that has refused is tried again while another is silent,
+ * because it may be a standby that is being promoted. Returns 0 or the last turn's error. */
 static int take_turns(pgsql_store *store, attempt_list *attempts)
 {
     const size_t n = attempts->count;

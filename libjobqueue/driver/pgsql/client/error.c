@@ -14,11 +14,9 @@ static const struct {
     int code, flags;
     bool disconnect;
 } error_map[] = {
-    {"25006", JOBQ_EIO, JOBQ__RETRYABLE,
-     true}, /* read-only: perhaps demoted, so find the new primary */
-    {"42501", JOBQ_ECONF, JOBQ__FATAL, false}, /* insufficient privilege */
-    {"42P01", JOBQ_EIO, JOBQ__RETRYABLE,
-     true}, /* undefined table: reconnect and check the schema */
+    {"25006", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* read-only: look for a new primary */
+    {"42501", JOBQ_ECONF, JOBQ__FATAL, false},  /* insufficient privilege */
+    {"42P01", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* undefined table: check the schema again */
     {"42883", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* undefined function */
     {"3F000", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* undefined schema */
     {"26000", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* a prepared statement is gone */
@@ -36,7 +34,7 @@ static const struct {
     {"53", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* disk full, out of memory, too many connections */
     {"54", JOBQ_EINVAL, 0, false},            /* program limit exceeded */
     {"57", JOBQ_EIO, JOBQ__RETRYABLE, true},  /* shutdown or other operator intervention */
-    {"", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"", JOBQ_EIO, JOBQ__RETRYABLE, false},   /* any other state */
 };
 
 static size_t find_mapping(const char *state)
@@ -48,7 +46,7 @@ static size_t find_mapping(const char *state)
     return i;
 }
 
-/* Encodes an SQLSTATE as a base-36 number. */
+/* Encodes an SQLSTATE as a base-36 number, to fit the integer field `native` of an error. */
 static int64_t encode_state(const char *state)
 {
     int64_t n = 0;
@@ -104,6 +102,8 @@ int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_do
                                   message ? message : "no message", state, remedy);
 }
 
+/* Reports a connection that was lost. The driver also gives up a connection on which the server has
+ * stopped waiting for its synchronous standbys (store->unreplicated). */
 int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt)
 {
     const char *message = PQerrorMessage(store->conn); /* only the first line is used */
@@ -181,7 +181,9 @@ static int client_error(const char *message, bool needs_password)
                                   "postgresql: %.*s", (int)n, line);
 }
 
-/* Uses only the first line of a server error, which omits the source location. */
+/* Sets the last error from libpq's message about a failed connection attempt, and returns its code.
+ * Of an error from the server only the first line is kept, because the others give details such as
+ * the location in the server's source code. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password)
 {
     char state[6] = "";

@@ -4,6 +4,9 @@
  *
  * Integers are big-endian. An array has a header, and each element is preceded by its length, which
  * is -1 for NULL.
+ *
+ * An `add` function starts the statement's next parameter. An `append` function writes one element
+ * of the array that was added last.
  */
 #include "driver/pgsql/pgsql.h"
 #include "util/platform.h"

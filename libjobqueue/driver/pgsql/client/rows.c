@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes results in binary format.
+ * Decodes results in PostgreSQL's binary format, in which integers are big-endian. The rows_*
+ * functions implement jobq__sql_rows, the iterator through which the code that all SQL drivers
+ * share reads a result.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -35,7 +37,7 @@ pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
                          (size_t)jobq__read_int_be(bytes + ARRAY_COUNT_OFFSET, LENGTH_SIZE)};
 }
 
-/* Returns false at the end. A NULL element becomes an absent slice. */
+/* Reads an array's next element, or returns false at the end. SQL NULL gives a NULL pointer. */
 static bool next_element(pgsql_array *array, jobq_slice *element_out)
 {
     int64_t size;
@@ -82,6 +84,7 @@ static bool rows_copy(const jobq__sql_rows *base, int column, jobq_batch *out, j
     return jobq__pgsql_copy(rows->res, rows->row, column, out, to);
 }
 
+/* Copies a bytea[] column into job->history, the list of the job's past attempts. */
 static int rows_history(const jobq__sql_rows *base, int column, jobq_batch *out, jobq_record *job)
 {
     const pgsql_rows *rows = (const pgsql_rows *)base;
@@ -103,7 +106,7 @@ static int rows_history(const jobq__sql_rows *base, int column, jobq_batch *out,
 
 pgsql_rows jobq__pgsql_rows(PGresult *res)
 {
-    return (pgsql_rows){{rows_next, rows_integer, rows_copy, rows_history}, res, -1};
+    return (pgsql_rows){{rows_next, rows_integer, rows_copy, rows_history}, res, /* row */ -1};
 }
 
 int jobq__pgsql_free_rows(pgsql_rows *rows, int rc)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The documented view of all jobs.
+-- The public view jobqueue_jobs, which shows every job in readable form for users' own queries.
 --
 -- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
 -- and doc/reference/glossary.md the terms.
@@ -18,7 +18,8 @@ END $$;
 CREATE OR REPLACE FUNCTION @.as_json(body bytea) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-    -- Unlike MessagePack, JSON can have more bytes after an ASCII first byte.
+    -- A body is JSON or MessagePack. In MessagePack, a first byte below 128 is a complete value, so
+    -- a longer body that starts with one must be JSON.
     IF length(body) > 1 AND get_byte(body, 0) < 128 THEN
         RETURN convert_from(body, 'UTF8')::jsonb;
     END IF;
@@ -32,17 +33,21 @@ SELECT j.id, j.queue, j.name,
     CASE WHEN j.state = {DONE} THEN 'done'
         WHEN j.state = {DEAD} THEN 'dead'
         WHEN w.key IS NOT NULL THEN 'reserved'
+        -- A successor waits for another job to release its unique key.
         WHEN d.is_successor OR d.due > t.now_ms THEN 'delayed'
+        -- A job with a group is blocked until the group's limits admit it.
         WHEN j.group_name IS NOT NULL AND j.admission & {ADMISSION_ADMITTED} = 0 AND d.seq IS NULL
             THEN 'blocked'
         ELSE 'ready' END AS state,
     w.id AS reserved_by,
     to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
+    -- `rank` is the sort key. It has two values per priority, and is lowest for the top one.
     {TOP_PRIORITY} - j.rank / 2 AS priority,
     j.version,
-    -- increment() adds 1 and treats NULL as 0. The stored `deliveries` and `fence` (a delivery
-    -- count that is never reset) exclude the current reservation.
+    -- increment() adds 1 and treats NULL as 0, so this is failures + crashes + 1.
     @.increment(j.failures) + @.increment(j.crashes) - 1 AS attempt,
+    -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
+    -- current reservation, so 1 is added if there is one.
     @.increment(j.deliveries) - (r.seq IS NULL)::int AS deliveries,
     coalesce(j.failures, 0) AS failures,
     coalesce(j.crashes, 0) AS crashes,

@@ -1,15 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the activity log, in which workers record metrics and recent jobs for the dashboard. An
--- entry (jobq_activity) is identified by its kind, queue, time and label. Each has a weight of at
--- least 1, and the amount to read or keep is given as a total weight. activity.c calls these
--- functions. The log is only informative, so its commits do not wait for the disk.
+-- Stores the activity log, in which workers record metrics and recent jobs for the dashboard.
+-- activity.c calls these functions. The log is only informative, so its commits do not wait for the
+-- disk.
+--
+-- An entry is identified by its kind, queue, time and label (such as a job name). It has four
+-- counters (sums), a maximum (peak) and opaque data. Its weight is what it counts towards the size
+-- limit of the log: usually 1, and more for an entry that holds many jobs. The amount to read or
+-- keep is given as a total weight.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Inserts entries, or merges them into existing ones. `numbers` has eight values per entry: the
--- kind, time, weight, four sums and the peak. The entries are sorted, which prevents deadlocks
--- between workers.
+-- kind, time, weight, four sums and the peak. The caller has sorted the entries, which prevents
+-- deadlocks between workers.
 CREATE OR REPLACE FUNCTION @.add_activity(
     queues text[], labels bytea[], all_data bytea[], numbers bigint[]
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -65,6 +69,8 @@ BEGIN
     DELETE FROM @.activity a WHERE a.ctid = ANY (ARRAY(
         SELECT x.ctid FROM @.activity x WHERE x.kind = of_kind AND x.at < since
         ORDER BY x.at LIMIT max_expired FOR UPDATE SKIP LOCKED));
+
+    -- The rows are locked by a query of their own, because FOR UPDATE allows no window function.
     DELETE FROM @.activity a WHERE a.ctid = ANY (ARRAY(
         SELECT x.ctid FROM @.activity x WHERE x.ctid = ANY (ARRAY(
             SELECT w.id FROM (

@@ -1,18 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job's attachments: opaque keys and values that are deleted with the job
--- (doc/internals/driver-contract.md).
+-- Reads and writes a job's attachments: named values that are stored and deleted with the job. They
+-- hold the saved results of its handler's steps, and the signals that clients send to it.
 --
--- Every change also updates the job's row. A concurrent settlement or deletion of the job therefore
--- waits and then sees the change, or fails with a serialization error. Locks are taken in the same
--- order as elsewhere: the reservation, the job, and then its row in `delayed`.
+-- To wait for a signal, a job stores the signal's key in job.awaited and becomes delayed. A client
+-- that writes this key ends the delay.
 --
--- Attachments hold the results of a job's steps and the signals sent to it. A job can await one key
--- (job.awaited), and writing that key ends the job's delay.
+-- Every change also updates the job's row. A concurrent acknowledgement or deletion of the job
+-- therefore waits and then sees the change, or fails with a serialization error. Locks are taken in
+-- the same order as elsewhere: the reservation, the job, and then its row in `delayed`.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Makes a job available if it is delayed. The caller has locked the job's row.
+-- Makes a job available now if it is delayed until due_at, unless it also waits for a unique key
+-- (is_successor). The caller has locked the job's row.
 CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -25,7 +26,8 @@ BEGIN
         UPDATE @.job j SET available_at = due_at WHERE j.seq = job_seq;
         PERFORM @.add_entry(
             job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
-        -- An overdue job may sort before the position at which the workers' scans start.
+        -- Workers resume scanning after the last job that they took, and could miss an overdue job.
+        -- Make them scan from the start.
         IF due_at < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
         END IF;
@@ -33,12 +35,17 @@ BEGIN
     END IF;
 END $$;
 
--- Writes and then reads a job's attachments. With a worker_id, the job must still be reserved by
--- that worker, and it starts to await awaited_key unless that key exists. A NULL in new_values
--- deletes its key. With only_new, nothing is written if one of the keys exists.
+-- Writes and then reads a job's attachments. There are two kinds of caller:
+-- - A worker passes worker_id and its reservation (job_seq, job_nonce). The job starts to await
+--   awaited_key, unless that key exists. The result is ELEASE if the reservation is lost.
+-- - A client passes job_id and a NULL worker_id. The result is ENOTFOUND if the job is missing, or
+--   if a write finds it done.
 --
--- The first row has the result, the time and the value of awaited_key. With read_all, the
--- attachments follow in key order.
+-- A NULL in new_values deletes its key. With only_new, the result is EEXISTS and nothing is written
+-- if one of the keys exists. With no_wait, a locked job raises an error.
+--
+-- The first row has the result (0 for success), the time and the value of awaited_key. With
+-- read_all, the attachments follow in key order.
 CREATE OR REPLACE FUNCTION @.attachments(
     queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint,
     keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean,
@@ -78,7 +85,7 @@ BEGIN
             SELECT FROM @.attachment a
             WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, k.key) LIMIT 1) existing;
         IF FOUND THEN
-            -- As in push_single(), an existing key must be replicated before it is reported.
+            -- The caller will rely on the existing key, so it must have reached the standbys.
             PERFORM @.await_standbys();
             result := {EEXISTS};
         END IF;
@@ -109,7 +116,9 @@ BEGIN
         UPDATE @.job j SET
             has_attachments = j.has_attachments OR has_writes,
             awaited = CASE
+                -- A worker begins a wait if the key does not exist yet.
                 WHEN worker_id IS NOT NULL THEN CASE WHEN item_value IS NULL THEN awaited_key END
+                -- A client's write leaves the wait in place, unless it writes the awaited key.
                 WHEN j.awaited <> ALL (keys) THEN j.awaited END
         WHERE j.seq = job_seq;
         IF worker_id IS NULL AND job.awaited = ANY (keys) THEN

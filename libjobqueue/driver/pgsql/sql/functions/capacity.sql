@@ -16,7 +16,7 @@ BEGIN
     RETURN (SELECT c.value FROM @.capacity c WHERE c.queue = queue_name);
 END $$;
 
--- Returns the capacity that applies after the call.
+-- Sets the capacity, where 0 means unlimited, and returns it.
 CREATE OR REPLACE FUNCTION @.set_capacity(queue_name text, new_value bigint)
 RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -24,13 +24,15 @@ DECLARE
 BEGIN
     INSERT INTO @.capacity (queue, value) VALUES (queue_name, new_value)
     ON CONFLICT (queue) DO UPDATE SET value = excluded.value;
+    -- The size is not tracked while a queue is unlimited, so old rows would give a wrong sum.
     IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
         DELETE FROM @.size_delta d WHERE d.queue = queue_name;
     END IF;
     RETURN new_value;
 END $$;
 
--- Counts the jobs that occupy capacity, in the snapshot of the calling statement.
+-- Counts the jobs that occupy capacity, in the snapshot of the calling statement. These are all
+-- jobs except the done and the cancelled ones.
 CREATE OR REPLACE FUNCTION @.count_jobs(queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
@@ -60,7 +62,8 @@ BEGIN
     END IF;
 END $$;
 
--- A negative job_count takes capacity, even if the queue is full.
+-- Records that job_count jobs have left a queue, if it is limited. A negative job_count records
+-- added jobs, without checking that they fit.
 CREATE OR REPLACE FUNCTION @.free_capacity(queue_name text, job_count bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -75,8 +78,11 @@ BEGIN
     END IF;
 END $$;
 
--- Returns how many jobs still fit, or NULL for an unlimited queue. The jobs are counted again only
--- if the recorded size leaves no room for `wanted` more, or is not known.
+-- Returns how many jobs still fit, or NULL for an unlimited queue.
+--
+-- The answer normally comes from the sum of size_delta. If that sum is not known yet, or leaves no
+-- room for `wanted` more jobs, this function counts the jobs and inserts a correcting row. Counting
+-- a large queue is slow, so it is not repeated before that row's valid_until.
 CREATE OR REPLACE FUNCTION @.remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -3,8 +3,11 @@
 -- Moves waiting or dead jobs from the queue `source` to the queue `target`. change_queue.c calls
 -- change_queue(), which checks each job and moves it with set_queue().
 --
--- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. A
--- successor is a job that waits for another job to release its unique key.
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired). A job that the limits have allowed to run is admitted. A successor
+-- is a job that waits for another job, its predecessor, to release a unique key. Attachments are
+-- named values that are stored with a job, such as the saved results of its handler's steps.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -26,8 +29,10 @@ BEGIN
         PERFORM @.notify_queue(source, now_ms, now_ms);
     END IF;
 
-    -- The job must pass the target's limits anew, which an admission of 0 and an odd rank express.
-    -- Byte 1 is the internal group in which jobs without a group wait for a limit.
+    -- The job must pass the target's limits anew. It therefore loses its admission, and the
+    -- precedence that admitted jobs have (an even rank). It also returns to the group with which it
+    -- was pushed: the source's limits may have added a suffix, or put a job without a group into
+    -- the internal group 0x01.
     UPDATE @.job j SET
         queue = target, group_name = nullif({group_without_suffix}, decode('01', 'hex')),
         available_at = least(j.available_at, latest_at), admission = 0, rank = j.rank | 1,
@@ -51,8 +56,9 @@ END $$;
 -- - EPENDING: the job is a successor or has one.
 -- - EEXISTS: its unique key is taken in the target.
 --
--- `fences` are the jobs' delivery counts as the caller read them. A job with stored steps that has
--- run since is not found. `times` are the values of latest_at for jobs that are subject to limits.
+-- `fences` are the jobs' delivery counts as the caller read them. A job that has attachments and
+-- has been delivered again since gets ENOTFOUND. The available_at of a blocked or admitted job is
+-- lowered to its element of `times`, which lets the caller keep such jobs in order.
 CREATE OR REPLACE FUNCTION @.change_queue(
     source text, target text, dead boolean, dry_run boolean, ids text[], fences bigint[],
     times bigint[]
@@ -104,8 +110,10 @@ BEGIN
 
     PERFORM @.free_capacity(source, size_change), @.free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
+        -- Each job that became blocked has written an event. Combine them into one per group.
         PERFORM @.merge_arrivals(target);
-        -- The jobs may sort before the position at which the workers' scans start.
+        -- Workers resume scanning after the last job that they took, and could miss these older
+        -- jobs. Make them scan from the start.
         PERFORM @.advance_scan_epoch(ARRAY[target]);
         PERFORM @.notify_queue(target, now_ms, now_ms, size_change);
     END IF;

@@ -1,9 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Helpers shared by the other files. An entry is a job's row in one of the tables that record its
--- state: ready, rescued (ready again after its worker's lease expired), delayed, blocked or
--- reserved. A successor is a job that waits for a reserved job to release its unique key. That job
--- is its predecessor.
+-- Helpers shared by the other files.
+--
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired). `rank` is the sort key that encodes its priority. A successor is a
+-- job that waits for another job, its predecessor, to release a unique key.
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
@@ -25,7 +27,8 @@ CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE s
     SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
 $$;
 
--- Returns the value of delayed.is_successor for a job.
+-- Returns whether a job with this job.predecessor waits for a unique key. It does not if the value
+-- is NULL (it owns its key or has none) or KEY_RELEASED (it has given the key up).
 CREATE OR REPLACE FUNCTION @.is_successor(predecessor bigint) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT coalesce(predecessor OPERATOR(pg_catalog.<>) {KEY_RELEASED}, false)
@@ -54,7 +57,8 @@ BEGIN
 END $$;
 
 -- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group, and must
--- therefore stay blocked until the group's limits let it run.
+-- therefore stay blocked until the group's limits let it run. A successor is delayed even if it is
+-- due.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
     needs_admission boolean, successor boolean DEFAULT false
@@ -83,7 +87,8 @@ RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTAB
     FROM generate_series(1, {RANKS}) n
 $$;
 
--- Finds a job's row in `blocked`, which is in one of two places. The planner inlines this function.
+-- Finds a job's row in `blocked`. The row's `place` is the job's rank, or the rank minus RANKS if
+-- the job was put at the front of its group, so both are tried. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.blocked_entry(
     job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint
 ) RETURNS TABLE (row_id tid) LANGUAGE sql STABLE AS $$
@@ -149,7 +154,10 @@ BEGIN
 END $$;
 
 -- Makes workers scan these queues from the start instead of from their remembered position
--- (scan_start.c). It never waits, because an application's transaction may have called it too.
+-- (scan_start.c). They do so when the queue's epoch, the sum of its rows in scan_epoch, changes.
+--
+-- An application's open transaction may have locked such a row. To avoid waiting, this increments
+-- any row that is not locked, or else inserts one under its own transaction id.
 CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO @.scan_epoch AS s (queue, txid, epoch)
@@ -179,8 +187,8 @@ BEGIN
             1, cardinality(d.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1):];
 END $$;
 
--- Call this after the statement that locked or deleted the job, so that it sees attachments that
--- were committed while that statement waited.
+-- Deletes the named values that are stored with a job. Call this after the statement that locked or
+-- deleted the job, so that it sees attachments that were committed while that statement waited.
 CREATE OR REPLACE FUNCTION @.delete_attachments(queue_name text, job_seq bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

@@ -1,14 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
--- cancel requests, so that workers notice them. The generation counts only restarts.
+-- Pauses queues, restarts workers, cancels jobs and clears queues.
 --
--- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. A
--- successor is a job that waits for another job to release its unique key.
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired). A successor is a job that waits for another job, its predecessor, to
+-- release a unique key. Attachments are named values that are stored with a job, such as the saved
+-- results of its handler's steps.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
+-- Tells the workers of a pause, resume, restart or cancel request, by incrementing control.version
+-- and sending a notification. A restart also increments control.generation.
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO @.control AS c (version, generation) VALUES (1, is_restart::int)
@@ -17,8 +21,9 @@ BEGIN
     PERFORM @.notify({NOTIFY_CONTROL});
 END $$;
 
--- Applies a CONTROL_* action and returns the resulting state, with one row per pause. An empty
--- name means all queues.
+-- Applies a CONTROL_* action (read, pause, resume or restart). An empty name means all queues. A
+-- pause lasts for `ttl` milliseconds, or until it is resumed if that is 0, which is stored as an
+-- `until` of 0. Returns one row per pause, or one row with a NULL paused_queue if there is none.
 CREATE OR REPLACE FUNCTION @.set_control(
     action bigint, queue_name text, ttl bigint, new_attribution bytea
 ) RETURNS TABLE (
@@ -51,6 +56,7 @@ DECLARE
     now_ms bigint := @.now_ms();
     ids text[];
 BEGIN
+    -- If a limit or a flow needs to know of these jobs' end, wake a worker to process the event.
     IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
         PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
@@ -62,14 +68,16 @@ BEGIN
         WHERE j.seq = ANY (seqs) RETURNING j.id)
     SELECT array_agg(u.id) INTO ids FROM updated u;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
+    -- Dead jobs count against the queue's capacity, unless they were cancelled.
     IF dead_reason = {REASON_CANCELLED} THEN
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
     END IF;
     PERFORM @.notify_jobs_ended(ids, now_ms);
 END $$;
 
--- Removes the entries of those locked jobs that are waiting, and also returns the reserved ones.
--- Workers need no lock on a job to move it between these states, so the loop may have to repeat.
+-- Divides locked jobs into the waiting ones, whose entries it deletes (`removed`), and the reserved
+-- ones. Workers move entries without locking the job, so a job can be missed by both lookups. The
+-- loop then tries again.
 CREATE OR REPLACE FUNCTION @.remove_waiting_entries(
     seqs bigint[], OUT removed bigint[], OUT reserved bigint[]
 ) LANGUAGE plpgsql AS $$
@@ -87,19 +95,24 @@ BEGIN
         (SELECT j.id FROM @.job j WHERE j.seq = seqs[1]));
 END $$;
 
--- Cancels jobs. A waiting job becomes dead, or is deleted if `deletes` is set. A reserved job can
--- only be stopped by its worker, so it gets `request` (a CANCEL_* value, or 0 for none). Returns
--- for each id 0 if the job was waiting, EEXISTS if it is reserved, or ENOTFOUND.
+-- Cancels jobs. A waiting job becomes dead and is retained for its keeps_ms, or is deleted if
+-- `deletes` is set. A reserved job can only be stopped by its worker, so `request` (a CANCEL_*
+-- value, or 0 for none) is stored for the worker to find. `withdraws` removes an earlier request
+-- instead. The hook_ arrays describe the jobs that run the `failed` callbacks.
 --
--- jobq_cancel_params describes the other flags. The hook_ arrays describe the jobs that run the
--- `failed` callbacks.
+-- Returns one code per id:
+-- - 0: the job was waiting, and has ended.
+-- - EEXISTS: the job is reserved. This is not a failure.
+-- - ENOTFOUND: there is no such live job, or skip_locked, only_reserved or skip_with_attachments
+--   excludes it.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
     hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
     only_reserved boolean, withdraws boolean, skip_with_attachments boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
-    -- A worker that is acknowledging a job waits for this lock and then sees the request.
+    -- Lock the jobs. The array has NULL for each id that is not found. A worker that is
+    -- acknowledging a job waits for this lock and then sees the request.
     seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
         THEN (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
             AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE SKIP LOCKED)
@@ -108,6 +121,7 @@ DECLARE
         END FROM unnest(ids) u(id));
     jobs record;
     part record;
+    -- The positions in `ids` of the jobs that became dead.
     positions int[];
     successors bigint[];
 BEGIN
@@ -162,6 +176,7 @@ BEGIN
 END $$;
 
 -- Deletes up to max_jobs waiting jobs, skipping locked ones, and returns their number.
+-- keeps_attached spares the jobs that have attachments.
 CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint, keeps_attached boolean)
 RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE

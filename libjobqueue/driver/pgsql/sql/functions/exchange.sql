@@ -1,15 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
+-- The exchange: one transaction that settles a worker's finished jobs (stores their outcomes) and
 -- reserves its next jobs.
 --
--- A low-water mark is the index position at which a scan starts, so that it skips deleted rows
--- (scan_start.c). The marks are valid while the queue's scan epoch, a counter, is unchanged.
--- due_mark is the time at which the scan of delayed jobs starts. A rank encodes the priority.
--- new_nonce is a random number that identifies the new reservations.
---
--- The coordinator is the code that applies limits, fires schedules and advances flows
--- (doc/internals/coordination.md). The status of a queue tells the worker when to run it.
+-- Terms:
+-- - seq, nonce: a job's primary key, and a random number per fetch. Together they identify a
+--   reservation.
+-- - rescued job: one that is ready again because its worker's lease expired.
+-- - marks: the index positions at which the worker resumes scanning a queue, to skip deleted rows
+--   (scan_start.c). They are valid while a counter, the queue's epoch, is unchanged. due_mark is
+--   the time at which the scan of delayed jobs resumes.
+-- - round: a run of the code that applies a queue's limits, fires its schedules and advances its
+--   flows. Workers run the rounds, and the queue's status tells them when one is due.
+-- - listener: a connection that has registered to be notified of new jobs.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -21,13 +24,14 @@
 -- decodes. The other rows are the reserved jobs in delivery order.
 CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
-    -- Arguments of complete_many().
+    -- The completed jobs that only need deleting, or NULL. See complete_many().
     done_seqs bigint[], done_nonces bigint[], done_results bytea[],
-    -- Arguments of settle_many().
+    -- All other outcomes, or NULL. `errors` has one element for each. See settle_many().
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
     hook_numbers bigint[], hook_strings bytea[],
-    -- For each queue: the scan epoch of the marks, a PG_SCAN_* value, and its low-water marks.
+    -- For each queue: the epoch of its marks, a scan mode, and the marks. SCAN_FROM_MARKS forbids a
+    -- second scan from the start. SCAN_CHECK_EMPTY first checks whether the queue has any job.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
@@ -50,6 +54,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
 DECLARE
     now_ms bigint := @.now_ms();
     worker record := @.find_worker(worker_id, now_ms);
+    -- An unknown worker gets its key now, and its row in step 4 if it reserves anything.
     worker_key int := coalesce(worker.key, nextval('@.worker_key'));
     settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     running_stored boolean := false;
@@ -60,7 +65,7 @@ DECLARE
     reserved_seqs bigint[] := '{}';
     reserved_queues int[] := '{}';
     bytes_left bigint := nullif(max_bytes, 0);
-    is_full boolean := false;
+    batch_is_full boolean := false;
     i int;
     from_start boolean;
     scan_started timestamptz;
@@ -69,7 +74,7 @@ DECLARE
     -- For each queue: the fields of its jobq_queue_status, where flags of -1 mean unreported.
     statuses bigint[] := '{}';
     status record;
-    -- When one of the reported queues next needs a run of the coordinator.
+    -- When one of the reported queues next needs a round.
     round_at bigint;
     returned_count bigint;
 BEGIN
@@ -113,6 +118,8 @@ BEGIN
             (SELECT coalesce(sum(e.epoch), 0)::bigint FROM @.scan_epoch e WHERE e.queue = q.name)
                 AS epoch,
             clock_timestamp() AS check_started,
+            -- is_empty is NULL if the queue is not checked. The check is timed, because it counts
+            -- as a scan from the start, and the worker limits the time that those take.
             CASE WHEN max_jobs > 0
                 AND coalesce(scan_modes[q.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
             THEN coalesce(
@@ -123,7 +130,7 @@ BEGIN
         FROM unnest(queues) WITH ORDINALITY q(name, index), @.queue_status(q.name, now_ms) s
     LOOP
         i := status.index;
-        IF is_full THEN
+        IF batch_is_full THEN
             statuses := statuses || ARRAY[-1, 0, 0]::bigint[]; -- not reported
         ELSE
             statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
@@ -133,7 +140,7 @@ BEGIN
             scans := scans || ARRAY[status.epoch, greatest(
                 date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
             CONTINUE;
-        ELSIF is_full OR max_jobs = 0 THEN
+        ELSIF batch_is_full OR max_jobs = 0 THEN
             scans := scans || ARRAY[-1, -1]::bigint[]; -- not scanned
             CONTINUE;
         END IF;
@@ -152,9 +159,10 @@ BEGIN
                     reserved_queues || array_fill(i, ARRAY[cardinality(fetched.seqs)]);
                 bytes_left := bytes_left - fetched.bytes;
                 max_rescued := max_rescued - fetched.rescued_count;
-                is_full := cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
+                batch_is_full :=
+                    cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
             END IF;
-            EXIT WHEN is_full OR from_start OR scan_modes[i] = {SCAN_FROM_MARKS};
+            EXIT WHEN batch_is_full OR from_start OR scan_modes[i] = {SCAN_FROM_MARKS};
             from_start := true;
         END LOOP;
         scans := scans || status.epoch
@@ -180,10 +188,11 @@ BEGIN
     END IF;
     IF wakeups <> '{}' THEN
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
-        -- Wake another worker for the jobs that did not fit into this batch, and for the journal
-        -- entries of the queues that were not reported.
+        -- The other workers now ignore those notifications. If the batch is full, wake one of them
+        -- for each queue that still has jobs, or that needs a round which this call does not
+        -- report.
         PERFORM @.notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
-        WHERE is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (
+        WHERE batch_is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (
             statuses[n * 3 - 2] < 0 -- the flags, which are the first of the queue's three fields
             AND (SELECT s.round_at FROM @.queue_status(queues[n], now_ms) s) <= now_ms));
     END IF;
@@ -191,10 +200,13 @@ BEGIN
     -- 6. Return the summary and the jobs.
     summary := ARRAY[
         now_ms,
+        -- When maintenance next has work.
         @.next_due(true, worker_id, due_mark, now_ms),
+        -- When the next round or delayed job is due, which ends an idle worker's sleep.
         least(round_at,
             (SELECT d.due FROM @.delayed d WHERE NOT d.is_successor AND d.due > due_mark
                 ORDER BY d.due LIMIT 1)),
+        -- A counter whose change tells the worker of a pause, restart or cancel request.
         (SELECT c.version FROM @.control c),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;

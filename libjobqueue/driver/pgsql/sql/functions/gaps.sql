@@ -1,18 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets the coordinator's scans skip deleted rows. While an old snapshot is open, vacuum cannot
--- remove them, and they pile up at the start of a range of keys and of a group's blocked jobs. A
--- scan that was slow therefore records a gap: a part of the index that has no live rows. Later
--- scans start after the gap, and new rows shrink it. Deleting a gap is always safe.
+-- Lets scans of the tables `kv` and `blocked` skip deleted rows.
 --
--- Gaps are changed only under the queue's lock (lock_coordinator() in kv.sql). An arrival is a
--- journal entry that counts the jobs of a group that have become blocked. The claim is the lock
--- that a run of the coordinator takes.
+-- The coordinator is the code that applies concurrency and rate limits, fires schedules and
+-- advances flows (chains, batches and graphs of jobs). It keeps its state in `kv`, and takes the
+-- jobs that wait for a limit from `blocked`. In both tables it deletes rows at the start of a
+-- range. While an old snapshot is open, vacuum cannot remove them, and every scan has to step over
+-- them.
 --
--- The coordinator is the code that applies limits, fires schedules and advances flows
--- (doc/internals/coordination.md). It keeps its state in the table `kv`, and takes the jobs that
--- wait for a limit from the front of the table `blocked`. For example, if a group's first 100,000
--- rows are deleted, its gap ends at row 100,001, and the next scan seeks directly to that row.
+-- A scan that was slow therefore records a gap: a part of the index that has no live rows. For
+-- example, if a group's first 100,000 rows are deleted, its gap ends at row 100,001, and the next
+-- scan seeks directly to that row. A new row inside a gap must shrink it. Deleting a gap is always
+-- safe.
+--
+-- Gaps are changed only under the queue's lock (lock_coordinator() in kv.sql). `state` is the
+-- queue's row of the table `coordinator`, which the caller saves.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -44,10 +46,12 @@ DECLARE
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
+        -- This search only measures the time.
         PERFORM @.first_key(state, range_starts[i], range_ends[i]);
-        -- A commit without a claim may be adding a key where the gap would be. The search is
-        -- therefore repeated under a lock that excludes such commits (has_key_in_gap()). Only READ
-        -- COMMITTED gives that second search a new snapshot.
+        -- A producer can add keys without the queue's lock, and may be adding one where the gap
+        -- would be. The search is therefore repeated under an advisory lock that excludes such
+        -- writers (see has_key_in_gap()). Only READ COMMITTED gives that second search a new
+        -- snapshot.
         CONTINUE WHEN NOT @.were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
@@ -72,7 +76,8 @@ BEGIN
         ORDER BY k.key LIMIT 1);
 END $$;
 
--- Returns the ends of the gaps after these keys have been written. A NULL value deletes its key.
+-- Returns the new state.gap_ends for a write of these keys: each gap now ends at the first key that
+-- is written inside it. A NULL value deletes its key, which affects no gap.
 CREATE OR REPLACE FUNCTION @.shrink_key_gaps(state @.coordinator, keys bytea[], new_values bytea[])
 RETURNS bytea[] LANGUAGE plpgsql AS $$
 BEGIN
@@ -83,8 +88,9 @@ BEGIN
         FROM unnest(state.gap_starts, state.gap_ends) g(gap_start, gap_end));
 END $$;
 
--- Returns whether a commit without a claim needs the queue's lock, because it may have to shrink a
--- gap. The shared lock prevents new gaps until the commit ends.
+-- Returns whether one of the keys may lie in a gap, so that their writer must take the queue's lock
+-- and shrink it. Above READ COMMITTED the latest gaps may be invisible, so the answer is always
+-- true. Also takes a shared lock that prevents new gaps until the transaction ends.
 CREATE OR REPLACE FUNCTION @.has_key_in_gap(queue_name text, keys bytea[]) RETURNS boolean
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -97,9 +103,19 @@ END $$;
 
 -- ---- blocked jobs -------------------------------------------------------------------------------
 
--- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. A caller that
--- cannot shrink the gap first passes the earliest available_at of the group's arrivals. The planner
--- inlines this function. The two halves of the UNION read the rows before and after the gap.
+-- `blocked` is sorted by group, place (which encodes the priority), available_at and seq. A group
+-- has at most one gap, at the start of one place.
+--
+-- A transaction that blocks jobs cannot shrink the gap, because it must not lock shared rows.
+-- It writes an arrival instead: a row of the table `journal` that has the group and the jobs'
+-- earliest available_at.
+
+-- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. The two halves
+-- of the UNION read the rows before and after the gap. Without a gap, the first half reads all
+-- rows.
+--
+-- A read-only caller passes the earliest available_at of the group's arrivals as arrived_at, and
+-- the gap is treated as ending before that time. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.scan_blocked(
     queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
 ) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
@@ -145,7 +161,8 @@ BEGIN
 END $$;
 
 -- Returns the earliest available_at of each group's arrivals. is_incomplete means that there were
--- too many arrivals to read. The planner inlines this function.
+-- too many arrivals to read. The planner inlines this function. The txid parameters say where the
+-- journal's unprocessed rows start.
 CREATE OR REPLACE FUNCTION @.earliest_arrivals(
     queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals int DEFAULT 2000
 ) RETURNS TABLE (group_name bytea, available_at bigint, is_incomplete boolean)
@@ -155,10 +172,9 @@ LANGUAGE sql STABLE AS $$
     GROUP BY e.group_name
 $$;
 
--- Shrinks the gaps in which jobs have become blocked. The transactions that block jobs cannot do
--- so, because they must not lock shared rows. Their arrivals tell where the jobs are, so a commit
--- calls this before it deletes arrivals or admits jobs. If there are too many arrivals to read, the
--- gaps are deleted.
+-- Shrinks each gap to end before the jobs that the arrivals report. kv_commit() calls this before
+-- it deletes arrivals or takes jobs from `blocked`. If there are too many arrivals to read, all
+-- gaps of the queue are deleted.
 CREATE OR REPLACE FUNCTION @.shrink_blocked_gaps(state @.coordinator) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -1,28 +1,34 @@
 -- SPDX-License-Identifier: MIT
 --
--- The journal is the table of job events for the coordinator, the code that applies limits and
--- advances flows. (doc/internals/coordination.md has the design.) A round is one run of the
--- coordinator. A job that has a group is blocked until the coordinator admits it, that is, makes it
--- ready. The job's admission flags then record that it counts against the limits. An arrival is an
--- entry that says how many jobs of a group have become blocked.
+-- Writes and reads the journal, the table through which the coordinator learns what has happened to
+-- jobs. The coordinator is the code that applies concurrency and rate limits, fires schedules and
+-- advances flows (chains, batches and graphs of jobs). Each run of it, a round, reads entries in
+-- the order of their `seq` and deletes those that it has processed. Writers only insert, so they
+-- never wait for each other or for a round.
 --
--- Writers only insert, so they never wait for each other or for a round. Entries are read in the
--- order of `seq`, and deleted once they are processed.
+-- A job that has a group (such as a customer) is blocked until the coordinator admits it, that is,
+-- makes it ready. The flags in job.admission then record that it counts against the limits. This
+-- file writes two kinds of entry:
+-- - An arrival says how many jobs of a group have become blocked.
+-- - A change says that a job's admission flags have changed, or that a member of a flow
+--   (job.journaled) had an event, such as its completion.
 --
--- Deleted entries stay in the indexes for as long as an old snapshot is open, so reads need a way
--- to skip them. Remembering the last `seq` would lose entries, because a smaller one can commit
--- later. Each round therefore stores a transaction id, the floor, and a list of older transactions
--- that are pending: they are still open or have unprocessed entries. Reads look only at the entries
--- of pending transactions and of those from the floor onwards.
+-- Deleted entries stay in the indexes while an old snapshot is open, so reads need a way to skip
+-- them. Remembering the last `seq` would lose entries, because a smaller one can commit later. Each
+-- round therefore stores a transaction id, the floor, and a list of older transactions that are
+-- pending: they are still open or have unprocessed entries. With the floor 900 and the pending
+-- transaction 850, reads look only at entries whose txid is 850 or at least 900.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- ---- writing ------------------------------------------------------------------------------------
 
--- Reports changes to jobs, and must be called before their rows are changed. A job's new admission
--- flags are its old flags AND kept_flags OR added_flags. `results` has one element per job. Writes
--- nothing for a job whose flags stay the same, unless it is journaled and there is an event.
--- Returns whether anything was written.
+-- Writes a change entry for each job that needs one, and returns whether there was any. It reads
+-- the old flags from the jobs' rows, so the caller must update those afterwards.
+--
+-- The new flags are (old flags & kept_flags) | added_flags. By default they are therefore 0, which
+-- frees the job's share of the limits. A job without flags gains none. job_event is a JOB_EVENT_*
+-- value, and `results` has the handler's result for each job.
 CREATE OR REPLACE FUNCTION @.journal_changes(
     seqs bigint[], job_event int, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL,
     kept_flags int DEFAULT 0, added_flags int DEFAULT 0
@@ -61,7 +67,8 @@ BEGIN
     FROM merged m GROUP BY m.group_name;
 END $$;
 
--- Returns the latest available_at of a group's blocked jobs of one rank, if it is after now_ms.
+-- Returns the latest available_at of a group's blocked jobs of one rank (priority) if it is in the
+-- future, or else NULL. It can be in the future only if the server's clock has been set back.
 CREATE OR REPLACE FUNCTION @.future_of_group(
     queue_name text, job_group bytea, job_rank smallint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
@@ -80,8 +87,9 @@ DECLARE
     now_ms bigint := @.now_ms();
     admitted bigint[];
 BEGIN
-    -- A blocked job is in the future only if the clock has stepped back. These jobs must not
-    -- overtake it. In a serializable transaction the read would make concurrent pushes fail.
+    -- If the clock has been set back, raise the jobs' times so that they do not overtake those that
+    -- were blocked earlier. In a serializable transaction this is skipped, because the read would
+    -- make concurrent pushes fail.
     IF current_setting('transaction_isolation') <> 'serializable' THEN
         UPDATE @.job j SET available_at = @.future_of_group(j.queue, j.group_name, j.rank, now_ms)
         WHERE j.seq = ANY (seqs)
@@ -92,6 +100,7 @@ BEGIN
         FROM @.job j WHERE j.seq = ANY (seqs)
     ), entries AS (
         INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+        -- Subtracting RANKS gives a negative place, which sorts before every rank.
         SELECT j.queue, j.group_name, j.rank - CASE WHEN j.admission = 0 THEN 0 ELSE {RANKS} END,
             j.available_at, j.seq
         FROM jobs j ON CONFLICT DO NOTHING
@@ -109,7 +118,8 @@ END $$;
 
 -- ---- reading ------------------------------------------------------------------------------------
 
--- Returns the queues that have deferred pushes or signals.
+-- Returns the queues in whose journal an application's transaction has left a push or signal for a
+-- worker to carry out. Only such messages have a job id.
 CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
@@ -134,8 +144,9 @@ LANGUAGE sql STABLE AS $$
     ) c ON true
 $$;
 
--- Returns up to max_rows arrivals or other entries of each pending transaction, and up to max_rows
--- from the floor onwards. The planner inlines this function.
+-- Returns unprocessed entries in no particular order: only arrivals if `arrivals` is true, and
+-- otherwise all other kinds. max_rows applies separately to each pending transaction and to the
+-- entries from the floor onwards. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.scan_journal(
     queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint
 ) RETURNS SETOF @.journal LANGUAGE sql STABLE AS $$
@@ -149,8 +160,9 @@ CREATE OR REPLACE FUNCTION @.scan_journal(
         LIMIT max_rows) e
 $$;
 
--- Returns the first arrivals after a group, or the first other entries. The function is STABLE so
--- that its queries share a snapshot.
+-- Returns up to max_rows entries for a round. If `arrivals` is true, these are the arrivals of the
+-- groups after after_group, sorted by group. Otherwise they are the oldest entries of other kinds.
+-- The function is STABLE so that its queries share a snapshot.
 --
 -- Usually there are few entries, which are found from the floor and then sorted. A long journal is
 -- read from an index in the requested order instead. That scan rejects processed entries by their
@@ -193,6 +205,8 @@ DECLARE
     -- would then be assigned again after a crash.
     own_txid bigint := txid_current();
 BEGIN
+    -- The floor rises to the first transaction that still has entries or is newer than the
+    -- snapshot. Those below it become pending if they have entries or are running.
     WITH unfinished(txid) AS MATERIALIZED (
         SELECT e.txid FROM (VALUES (false), (true)) v(arrivals),
             @.scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
@@ -207,8 +221,15 @@ BEGIN
     INTO state.floor_txid, state.pending_txids FROM new_floor f;
 END $$;
 
--- Returns the fields of a jobq_queue_status, and the time from which the queue needs a round, or
--- NULL if it does not. The planner inlines this function.
+-- Tells a worker when a queue needs a round. Each time is NULL if there is none.
+-- - flags: the QUEUE_* flags that the last round stored. HAS_RUNNABLE means that blocked jobs could
+--   be admitted.
+-- - due_at: the coordinator's next timer, or at the latest now if the journal has an entry.
+-- - claimed_until: when the lock of a round that is in progress expires.
+-- - round_at: when to start a round. That is due_at, or now with HAS_RUNNABLE, but not before
+--   claimed_until.
+--
+-- The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.queue_status(queue_name text, now_ms bigint)
 RETURNS TABLE (flags int, due_at bigint, claimed_until bigint, round_at bigint)
 LANGUAGE sql STABLE AS $$

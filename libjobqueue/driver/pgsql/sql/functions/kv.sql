@@ -1,27 +1,32 @@
 -- SPDX-License-Identifier: MIT
 --
--- The storage of a queue's coordinator, called from kv.c. The coordinator is the code that applies
--- limits, fires schedules and advances flows (doc/internals/coordination.md). One run of it, a
--- round, makes two calls:
--- 1. kv_read() takes the queue's claim, a lock that expires. It returns the coordinator's state
---    from the key-value table `kv`, and new job events from the table `journal`.
--- 2. kv_commit() stores the new state, deletes the processed events, pushes jobs, admits (makes
+-- Stores the state of a queue's coordinator, for kv.c. The coordinator is the code that applies
+-- concurrency and rate limits, fires schedules and advances flows (chains, batches and graphs of
+-- jobs). One run of it, a round, makes two calls:
+-- 1. kv_read() takes the queue's claim. It returns the coordinator's data from the key-value table
+--    `kv`, and new job events from the table `journal`.
+-- 2. kv_commit() stores the new data, deletes the processed events, pushes jobs, admits (makes
 --    ready) the blocked jobs that the limits now allow, and releases the claim.
 --
--- Two kinds of event keep the coordinator's counts right: an arrival says that jobs of a group
--- became blocked, and a shortfall that a group had too few jobs to admit. The floor (journal.sql)
--- and the gaps (gaps.sql) only let scans skip deleted rows.
+-- Terms:
+-- - state: the queue's row of the table `coordinator`. An advisory lock protects it during one
+--   call.
+-- - claim: a token with an expiry time in that row, which excludes other rounds between the two
+--   calls. 0 means none.
+-- - arrival, shortfall: the events from which the coordinator counts a group's blocked jobs. An
+--   arrival says that jobs became blocked, and a shortfall that there were too few to admit.
+-- - floor, gaps: hints that let scans skip deleted rows (journal.sql, gaps.sql).
 --
--- Only these functions take a queue's advisory lock or write its row of `coordinator`, and they do
--- not wait for locked jobs. Pushes, settlements, cancel and clear therefore cannot deadlock with an
--- admission, and an application's open transaction does not delay one.
+-- Only these functions take the advisory lock or write the state, and they do not wait for locked
+-- jobs. Other operations therefore cannot deadlock with an admission, and an application's open
+-- transaction does not delay one.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
 -- ---- the claim ----------------------------------------------------------------------------------
 
--- Waits for a commit that is in progress, and returns the state that it left.
+-- Takes the queue's advisory lock until the transaction ends, and returns the current state.
 CREATE OR REPLACE FUNCTION @.lock_coordinator(queue_name text, OUT state @.coordinator)
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -50,6 +55,10 @@ BEGIN
     INSERT INTO @.coordinator SELECT (state).* ON CONFLICT DO NOTHING;
 END $$;
 
+-- Takes the claim for claim_ms, unless another one is still valid and by_force is false. With the
+-- claim, it also runs a recount that is due (see admit()), and looks for gaps in the ranges of keys
+-- that the caller will read.
+--
 -- Returns the queue's state afterwards, or NULL if it could not be locked. The claim was taken if
 -- state.claim equals new_claim.
 CREATE OR REPLACE FUNCTION @.take_claim(
@@ -61,6 +70,7 @@ BEGIN
     IF state IS NULL OR (state.claimed_until > @.now_ms() AND NOT by_force) THEN
         RETURN;
     END IF;
+    -- A claim need not be durable, because losing it only makes the round's commit fail.
     SET LOCAL synchronous_commit = off;
     IF state.recount_at <= @.now_ms() THEN
         PERFORM @.recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
@@ -76,6 +86,7 @@ END $$;
 -- ---- admission ----------------------------------------------------------------------------------
 
 -- Makes the first counts[i] blocked jobs of group_names[i] ready, with the flags admissions[i].
+-- If there are too few, writes a shortfall, to which it copies marks[i] for the coordinator.
 --
 -- A job's row may be locked by another transaction, such as one that replaces it. Waiting for that
 -- would stop all groups of the queue, so the job is left blocked. An ordered group admits no other
@@ -101,6 +112,8 @@ BEGIN
                 SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
                     count(*) AS job_count
                 FROM (
+                    -- A group that must run in order looks no further than its first `wanted` jobs.
+                    -- Any other group scans on past locked jobs.
                     SELECT e.* FROM @.scan_blocked(queue_name, a.group_name,
                         CASE WHEN a.flags & {ADMISSION_ORDERED} <> 0 THEN a.wanted END) e
                     -- As everywhere, the job's row is locked before its row in `blocked`. The
@@ -122,11 +135,11 @@ BEGIN
             FROM chosen c WHERE c.missing > 0
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
-            array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
+            array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
         FROM (
             SELECT x.*, x.missing > 0 AND EXISTS (
                 SELECT FROM @.scan_blocked(queue_name, x.group_name, NULL)
-                OFFSET x.wanted - x.missing) AS left_jobs
+                OFFSET x.wanted - x.missing) AS has_skipped_jobs
             FROM chosen x OFFSET 0
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
         GROUP BY c.flags
@@ -139,7 +152,7 @@ BEGIN
         INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE updated
         ON CONFLICT DO NOTHING;
         admitted_count := admitted_count + cardinality(batch.seqs);
-        recount_groups := recount_groups || batch.short_groups;
+        recount_groups := recount_groups || batch.groups_to_recount;
     END LOOP;
 END $$;
 
@@ -160,8 +173,12 @@ END $$;
 
 -- ---- kv_read and kv_commit ----------------------------------------------------------------------
 
--- Takes the parameters of a jobq_kv_read. `part` says what a row is, and PG_KV_* in pgsql.h
--- describes its other columns.
+-- Takes the claim unless new_claim is 0, and reads keys, ranges of keys and the journal. `part`
+-- says what a row is:
+-- - KV_SUMMARY: the first row. If it says busy, the claim was not taken and no rows follow.
+-- - KV_KEY: the value (`data`) of the key at the position numbers[1] of `keys`.
+-- - KV_RANGE: a key (`name`) and its value from the range at the position numbers[1].
+-- - KV_ARRIVAL, KV_ENTRY: an arrival or another event. `name` is its group.
 CREATE OR REPLACE FUNCTION @.kv_read(
     queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
     range_starts bytea[], range_ends bytea[], range_limits bigint[],
@@ -248,20 +265,32 @@ BEGIN
     END IF;
 END $$;
 
--- Takes the parameters of a jobq_kv_commit, with its pushes in the form of push_items(). `must_fit`
--- is the number of jobs that the queue must have room for. Returns the rows of push_items(), and
--- last a row with only `summary`: the result, the time, and the fields of a jobq_queue_status.
+-- Applies a round's changes atomically. Producers also call it, with an own_claim of 0, to add
+-- keys, messages and jobs.
+--
+-- Returns the rows of push_items(), and last a row with only `summary`: a result code, the time
+-- and, after success, three fields of queue_status(). The code is 0, or says why nothing has
+-- changed:
+-- - COMMIT_CLAIM_LOST: the claim was replaced, or expected_key has another value than
+--   expected_value.
+-- - EFULL: the queue has no room for must_fit jobs.
 CREATE OR REPLACE FUNCTION @.kv_commit(
+    -- new_wake_at is when the next round is due, or 0 for never.
     queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint,
     keys bytea[], new_values bytea[],
+    -- The journal entries to delete, and the messages to append for a later round.
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[],
+    -- The arguments of admit().
     admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[],
     must_fit bigint,
+    -- The jobs to push, as for push_items().
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
     group_names bytea[], push_flags smallint[], dedups_ms bigint[],
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
     no_wait boolean DEFAULT false,
+    -- The arguments of move_jobs(), which moves jobs between the lines in which they wait for
+    -- limits.
     move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
     move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
     move_lanes bytea[] DEFAULT NULL, move_times bigint[] DEFAULT NULL,
@@ -271,18 +300,18 @@ LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     recount_delay_ms CONSTANT int := 250;
     -- A commit without a claim usually needs no lock, so that producers do not wait for rounds.
-    has_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
+    needs_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
     state @.coordinator;
     old_wake_at bigint;
     admitted record;
     status record;
     now_ms bigint;
-    wakeups bigint := 0;
+    workers_to_wake bigint := 0;
 BEGIN
-    IF NOT has_lock AND keys <> '{}' THEN
-        has_lock := @.has_key_in_gap(queue_name, keys);
+    IF NOT needs_lock AND keys <> '{}' THEN
+        needs_lock := @.has_key_in_gap(queue_name, keys);
     END IF;
-    IF has_lock THEN
+    IF needs_lock THEN
         state := @.lock_coordinator(queue_name);
         old_wake_at := state.wake_at;
     END IF;
@@ -296,7 +325,9 @@ BEGIN
     ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
         summary := ARRAY[{EFULL}, @.now_ms()];
     ELSIF expected_key IS NOT NULL THEN
-        -- Only an INSERT waits for a row that another transaction has inserted.
+        -- Lock the key and compare its value, because an application's transaction can write it
+        -- despite the claim. Unlike SELECT FOR UPDATE, this upsert also waits for a row whose
+        -- insertion is not committed yet.
         INSERT INTO @.kv AS k (queue, key, value) VALUES (queue_name, expected_key, expected_value)
         ON CONFLICT (queue, key) DO UPDATE SET value = k.value WHERE k.value = expected_value;
         IF NOT FOUND THEN
@@ -333,7 +364,7 @@ BEGIN
     IF admit_groups <> '{}' THEN
         PERFORM @.find_blocked_gaps(queue_name, admit_groups);
         admitted := @.admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
-        wakeups := admitted.admitted_count;
+        workers_to_wake := admitted.admitted_count;
         IF admitted.recount_groups IS NOT NULL THEN
             state.recount_groups := state.recount_groups || admitted.recount_groups;
             state.recount_at := coalesce(state.recount_at, @.now_ms() + recount_delay_ms);
@@ -358,7 +389,7 @@ BEGIN
         state.wake_at := new_wake_at;
         state.flags := new_flags;
     END IF;
-    IF has_lock THEN
+    IF needs_lock THEN
         PERFORM @.save_coordinator(state);
     END IF;
 
@@ -368,10 +399,10 @@ BEGIN
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN
-        wakeups := wakeups + 1;
+        workers_to_wake := workers_to_wake + 1;
     END IF;
-    IF wakeups > 0 THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms, wakeups);
+    IF workers_to_wake > 0 THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms, workers_to_wake);
     END IF;
     summary := ARRAY[0, now_ms, status.flags, status.due_at, status.claimed_until];
     RETURN NEXT;

@@ -1,17 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets the coordinator look at waiting jobs (peek) and move them between lanes. The coordinator is
--- the code that applies limits, fires schedules and advances flows (doc/internals/coordination.md).
+-- Lets the coordinator, the code that applies concurrency and rate limits, look at waiting jobs
+-- (peek) and move them between lanes.
 --
 -- A lane is the waiting line of those jobs of a group to which the same limits and pauses apply.
--- Its name, stored in group_name, is the group's name with an optional suffix. Its jobs are blocked
--- until the coordinator admits them, that is, makes them ready. `rank` encodes the priority, and is
--- even if the job is admitted. An arrival is a journal entry about newly blocked jobs, and a gap is
--- a run of deleted index entries that scans skip (gaps.sql).
+-- For example, if one job name is paused, a customer's jobs of that name move to a lane of their
+-- own, so that they do not hold up the others. The column group_name holds the lane: the group's
+-- name with an optional suffix.
+--
+-- Terms:
+-- - admit: to move a job from the table `blocked` to `ready`. job.admission then has flags.
+-- - rank: 2 * (TOP_PRIORITY - priority), plus 1 unless the job is admitted.
+-- - place: the sort key in a lane. It is the rank, minus RANKS for a job that goes first.
+-- - arrival: a row of the table `journal` that tells the coordinator of newly blocked jobs.
+-- - gap: a run of deleted rows of `blocked` that scans skip (gaps.sql).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns no row if the job was deleted manually. The planner inlines this function.
+-- Returns the columns of a job that peek() needs, or no row if the job was deleted manually. The
+-- planner inlines this function.
 CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean,
     enqueued_at bigint
@@ -21,9 +28,13 @@ CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     FROM @.job j WHERE j.seq = job_seq OFFSET 0
 $$;
 
--- Returns the first limits[i] blocked jobs of each lanes[i]. Without a lane, it instead returns
--- admitted jobs whose priority is less than below_priority, lowest first. The function is STABLE so
--- that it reads the gaps, the arrivals and the jobs from one snapshot.
+-- Returns the first limits[i] blocked jobs of each lanes[i], with a range_index of i - 1.
+--
+-- If lanes[1] is NULL, it instead returns admitted jobs that are still ready and whose priority is
+-- less than below_priority, lowest first. The coordinator blocks those again while more urgent jobs
+-- keep the workers busy.
+--
+-- The function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
     queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean
 ) RETURNS TABLE (
@@ -46,7 +57,8 @@ BEGIN
         RETURN;
     END IF;
 
-    -- New jobs may lie inside a gap, so each scan starts no later than its lane's first arrival.
+    -- New jobs may lie inside a gap, so each scan starts no later than its lane's first arrival. If
+    -- there are too many arrivals to read, all scans start at the time 0.
     IF EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = queue_name) THEN
         SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
         INTO arrival_lanes, arrival_times, ignores_gaps
@@ -64,9 +76,10 @@ BEGIN
         LIMIT r.max_jobs) head;
 END $$;
 
--- Blocks each job seqs[i] in lanes[i]. A job is skipped if it is locked, or no longer has the old_*
--- values that peek() returned. The caller has the queue's lock, and must shrink the gaps before it
--- admits jobs.
+-- Blocks each job seqs[i] in lanes[i], with the available_at times[i] and the admission flags[i].
+-- go_first[i] is 1 to put it at the front, or else 0. A job is skipped if it is locked, or no
+-- longer has the old_* values that peek() returned. The caller has the queue's lock, and must call
+-- shrink_blocked_gaps() before it admits jobs.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -103,6 +116,7 @@ BEGIN
         RETURNING e.seq)
     SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
     INTO were_ready, moved;
+    -- Tell the coordinator that the jobs which were ready no longer count against the limits.
     IF were_ready <> '{}' THEN
         PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
     END IF;

@@ -6,9 +6,10 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns NULLs for an unknown worker. If the lease has expired, this locks the worker's row.
--- Maintenance may be about to rescue the worker's jobs, and it locks that row before the
--- reservations. Locking in the same order prevents a deadlock.
+-- Returns a worker's numeric key and whether its lease has expired, or NULLs for an unknown worker.
+-- If the lease has expired, this also locks the worker's row. Maintenance may be about to rescue
+-- the worker's jobs, and it locks that row before the reservations. Locking in the same order
+-- prevents a deadlock.
 CREATE OR REPLACE FUNCTION @.find_worker(
     worker_id text, now_ms bigint, OUT key int, OUT expired boolean
 ) LANGUAGE plpgsql AS $$
@@ -20,7 +21,12 @@ BEGIN
     END IF;
 END $$;
 
--- Extends the lease. The worker's description stays unchanged if new_host is NULL.
+-- The heartbeat: extends a worker's lease, and creates its record if necessary. The running_*
+-- arrays list the jobs that it has started, which count as crashed if the lease expires. The new_*
+-- parameters describe the worker, and are all ignored if new_host is NULL.
+--
+-- was_rescued says that the worker has lost jobs since its last renewal. control_version is a
+-- counter whose change tells it of a pause, restart or cancel request.
 CREATE OR REPLACE FUNCTION @.renew(
     worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[],
     new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint,
@@ -55,8 +61,8 @@ BEGIN
     SELECT c.version INTO control_version FROM @.control c;
 END $$;
 
--- Deletes a worker's record unless it still has jobs, and ends its notifications. register_watch()
--- in notify.sql explains the complemented key.
+-- Deletes a worker's record unless it still has jobs, and ends its notifications. A worker with
+-- many queues has registered those under the bitwise complement of its listener_key.
 CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
@@ -67,7 +73,8 @@ BEGIN
     DELETE FROM @.listener l WHERE l.key IN (listener_key, ~listener_key);
 END $$;
 
--- Lists the jobs that a worker has reserved.
+-- Lists the jobs that a worker has reserved. uses_journal is always false: all SQL drivers return
+-- these columns, but only MySQL needs that one.
 CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
 RETURNS TABLE (id text, queue text, seq bigint, nonce bigint, uses_journal boolean, cancel smallint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
@@ -80,6 +87,7 @@ BEGIN
     ORDER BY r.seq + 0;
 END $$;
 
+-- Lists the workers that are alive or still have jobs.
 CREATE OR REPLACE FUNCTION @.list_workers() RETURNS TABLE (
     id text, host text, queues text, handlers text, label text, status text, schedules text,
     pid bigint, processes bigint, started_at bigint, lease_expires_at bigint, lease bigint,

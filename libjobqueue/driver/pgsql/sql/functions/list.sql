@@ -1,18 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finding and listing jobs. A job that is due or whose lease has expired counts as ready, even
--- before maintenance has moved it. `rank` encodes the priority, and `seq` is the job's primary key.
---
--- The functions are STABLE, so all calls in one statement share its snapshot.
+-- Finds and lists jobs. A job that is due or whose lease has expired counts as ready, even before
+-- maintenance has moved it.
 --
 -- A listing takes two steps: list_jobs() or list_blocked() finds the sort keys of the next page in
--- an index, and job_info() reads those jobs. A successor is a job that waits for another job to
--- release its unique key.
+-- an index, and job_info() reads those jobs. The functions are STABLE, so all calls in one
+-- statement share its snapshot.
+--
+-- A sort key has three parts and always ascends. `rank` encodes the priority, and `seq` is the
+-- job's primary key:
+-- - ready: (rank, available_at, seq)
+-- - blocked, that is, waiting for a limit: the same, with a negative rank for a job that goes first
+-- - delayed: (0, available_at, seq)
+-- - dead: (0, -died_at, -seq), which puts the newest first
+-- - all others: (0, 0, seq)
+--
+-- A successor is a job that waits for another job, its predecessor, to release a unique key.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- queue_name is NULL for any queue.
+-- Returns the primary key of a job, or NULL if there is no such job. queue_name is NULL for any
+-- queue.
 CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
@@ -20,9 +29,9 @@ BEGIN
         WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
 END $$;
 
--- Describes the jobs with the given sort keys, in which the seq of a dead job is negated.
--- keys_only omits the payload and the error, history and result. For omits_large, see
--- JOBQ_LARGE_BYTES; the length of a value is known without reading it from the TOAST table.
+-- Returns the jobs with the given sort keys. keys_only omits the payload and the error, history and
+-- result. omits_large omits a body, and a done job's result, of more than LARGE_BYTES.
+--
 -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
 -- reservation, so it is added here.
 CREATE OR REPLACE FUNCTION @.job_info(
@@ -75,11 +84,13 @@ BEGIN
     ) w ON true;
 END $$;
 
--- The reasons that dead jobs have and that the filter selects. A listing reads each separately, so
--- that the jobs of other reasons cost nothing.
+-- Returns the distinct reason codes of dead jobs that match the filter, with one index lookup per
+-- code. The filter is a code, 0 for all, or REASON_ANY_FAILURE for all but cancellation. A listing
+-- reads each reason separately, so that the jobs of other reasons cost nothing.
 CREATE OR REPLACE FUNCTION @.dead_reasons(reason_filter bigint) RETURNS SETOF smallint
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 DECLARE
+    -- The search starts at the lowest smallint.
     code smallint := -32768;
 BEGIN
     LOOP
@@ -94,9 +105,9 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
--- Dead jobs are listed newest first, so their keys are negated. The filters apply only to dead
--- jobs, for which queue_name may also be NULL. LIST_RETRYING selects the retrying jobs.
+-- Returns the first max_jobs sort keys after the cursor (after_rank, after_time, after_seq).
+-- wanted_state is a state, or LIST_RETRYING for the jobs that wait for another try. reason_filter
+-- and min_age apply only to dead jobs, for which queue_name may also be NULL.
 CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
@@ -111,6 +122,8 @@ BEGIN
     END IF;
 
     IF wanted_state = {READY} THEN
+        -- Merge the ready jobs, those taken back from dead workers (rescued), the delayed jobs
+        -- that are due, and the reserved jobs whose lease has expired.
         RETURN QUERY
         (SELECT e.rank::int, e.available_at, e.seq FROM @.ready e
             WHERE e.queue = queue_name
@@ -122,14 +135,15 @@ BEGIN
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        -- Delayed jobs are indexed by time. Only those of the cursor's rank can be read in order.
-        -- An upper bound on the row (queue, due) would not end the scan before the next queue.
+        -- The due jobs of the cursor's own rank. `delayed` is indexed by time, so these can be read
+        -- in order from the cursor on. The first page has a negative after_rank and skips this.
         (SELECT e.rank, e.due, e.seq FROM @.delayed e
             WHERE e.queue = queue_name AND (e.due, e.seq) > (after_time, after_seq)
                 AND e.due <= now_ms AND e.is_successor IS NOT TRUE
                 AND e.rank = after_rank AND after_rank >= 0
             ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
+        -- The due jobs of all later ranks, which have to be sorted.
         SELECT e.rank, e.due, e.seq FROM @.delayed e
             WHERE e.queue = queue_name AND e.due <= now_ms
                 -- Unlike NOT, this test cannot make the planner choose the primary key.
@@ -141,8 +155,9 @@ BEGIN
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
         ORDER BY 1, 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
-        -- Of the jobs that are due, only successors are delayed. `|| ''` keeps the planner from
-        -- looking for them in the index delayed_queue.
+        -- Merge the successors, which stay delayed when they are due, with the jobs that are not
+        -- due yet. `|| ''` keeps the planner from looking for the former in the index
+        -- delayed_queue.
         RETURN QUERY (SELECT 0, e.due, e.seq FROM @.delayed e
             WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
                 AND e.queue || '' = queue_name
@@ -189,9 +204,12 @@ BEGIN
     END IF;
 END $$;
 
--- Returns one page of blocked jobs, ordered by group and then in their group's order. The page
--- starts after the job with the given group and sort key. only_group includes its lanes, and is
--- NULL for all groups.
+-- Returns the sort keys of one page of blocked jobs, ordered by group first. The page starts after
+-- the job with the given group and sort key.
+--
+-- only_group is NULL for all groups. Otherwise the caller starts the cursor at that group, and the
+-- page ends with it. The group includes the names that limits derive from it by appending the byte
+-- LANE_SEPARATOR and a suffix.
 CREATE OR REPLACE FUNCTION @.list_blocked(
     queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
     after_group bytea, only_group bytea

@@ -15,7 +15,9 @@ LANGUAGE sql STABLE AS $$
         (date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint + lease)
 $$;
 
--- Returns when maintenance has work next, or NULL.
+-- Returns when maintenance has work next, or NULL. That is the first expiry of a lease (with
+-- include_leases), due time of a delayed job, or end of a retention. A job that waits for a unique
+-- key (is_successor) does not count.
 CREATE OR REPLACE FUNCTION @.next_due(
     include_leases boolean, except_worker text, due_mark bigint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -33,7 +35,8 @@ BEGIN
             ORDER BY j.keep_until LIMIT 1));
 END $$;
 
--- Makes due jobs ready or blocked, and returns their number.
+-- Makes due jobs ready, and returns their number. A job that has a group becomes blocked instead,
+-- until the group's limits let it run.
 CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
@@ -65,7 +68,8 @@ BEGIN
         IF promoted.grouped IS NOT NULL THEN
             PERFORM @.block_jobs(promoted.grouped);
         END IF;
-        -- The ready jobs may sort before the position at which the workers' scans start.
+        -- Workers resume scanning after the last job that they took, and could miss overdue jobs.
+        -- Make them scan from the start.
         IF promoted.earliest < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;
@@ -140,6 +144,7 @@ DECLARE
     total bigint := 0;
 BEGIN
     SET LOCAL synchronous_commit = off;
+    -- Visit each worker that has reservations, with one index lookup per worker.
     WHILE total < max_jobs LOOP
         SELECT r.worker, EXISTS (SELECT FROM @.worker w WHERE w.key = r.worker OFFSET 0)
         INTO worker_key, has_record
@@ -173,6 +178,7 @@ BEGIN
         RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
             j.has_attachments, j.reason
     ), reported AS (
+        -- Tell the flow (chain, batch or graph) of a dead job that the job is gone.
         -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
         SELECT d.queue, {JOURNAL_CHANGE}, {JOB_EVENT_DEAD_DELETED}, d.group_name, d.id, d.header
@@ -193,8 +199,10 @@ BEGIN
     PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;
 
--- Promotes due jobs, rescues the jobs of expired workers and purges expired jobs.
--- The history entry of a crash is entry_head, the length-prefixed worker id, and entry_tail.
+-- Promotes due jobs, rescues the jobs of expired workers and purges expired jobs, up to max_jobs in
+-- total. The history entry of a crash is entry_head, the length of the worker's id as one byte,
+-- that id, and entry_tail. elapsed_us is how long the search for work took, from which the caller
+-- decides how often it can afford one without due_mark.
 CREATE OR REPLACE FUNCTION @.maintain(
     max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
     due_mark bigint,

@@ -1,9 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Notifications and polling. wait.c and wakeup.c describe the protocol. A listener is a connection
--- that has registered to be notified of new jobs. A wakeup is a notification that asks one chosen
--- listener to fetch. A low-water mark is the index position at which a scan starts, so that it
--- skips deleted rows (scan_start.c).
+-- Wakes idle workers with NOTIFY, and lets them check for work (wait.c).
+--
+-- An idle worker is a listener: it has a row in the table `listener` for each of its queues, under
+-- a random key. All listeners share one channel, and a notification's first character is its type:
+-- - NOTIFY_READY: all listeners of the queue should fetch.
+-- - NOTIFY_DELAYED: they should look up when the next delayed job is due.
+-- - NOTIFY_WAKEUP: one chosen listener should fetch. The others do so after a short delay, in case
+--   it is dead.
+-- - NOTIFY_ACKNOWLEDGED: a listener has fetched for that wakeup, so the others need not.
+--
+-- Besides a ready job, work can be a round: a run of the coordinator, the code that applies a
+-- queue's limits and advances its flows. Marks are the index positions at which a worker resumes
+-- scanning a queue, to skip deleted rows (scan_start.c). There is one per rank (priority).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -17,7 +26,8 @@ BEGIN
     END IF;
 END $$;
 
--- Wakes one listener per job, or all listeners if job_count is NULL or large.
+-- Announces job_count new jobs that are due at due_at. Wakes one listener per job, or all listeners
+-- if job_count is NULL or large.
 --
 -- `always` also notifies if there is no listener. An application's transaction needs this, because
 -- a worker can become idle before the commit.
@@ -31,8 +41,8 @@ DECLARE
         SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
-    -- A negative key belongs to a worker with many queues (register_watch()). Replace it by that
-    -- worker's own key, or drop it if the worker is not listening now.
+    -- A worker with many queues lists them under ~key, which is negative (see register_watch()).
+    -- Replace such a key by the worker's own, or drop it if the worker is not listening now.
     IF 0 > ANY (listeners) THEN
         listeners := ARRAY(
             SELECT l.key FROM unnest(listeners) k, LATERAL (
@@ -63,7 +73,8 @@ BEGIN
     END IF;
 END $$;
 
--- Wakes the clients that wait for these jobs. They register under chr(2) and the job's id.
+-- Wakes the clients that wait for these jobs. Each is a listener of a pretended queue, whose name
+-- is chr(2) followed by the job's id.
 CREATE OR REPLACE FUNCTION @.notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -115,9 +126,13 @@ BEGIN
             LIMIT 1) head);
 END $$;
 
--- Checks for work, and registers the caller as a listener unless listener_key is NULL.
--- exchange() describes the scan parameters. round_at is the earliest time at which one of the
--- queues needs a run of the coordinator.
+-- Checks the queues for work, and registers the caller as their listener unless listener_key is
+-- NULL. The epochs and marks are for has_ready(). scan_modes is unused; the driver sends it with
+-- the marks. Returns:
+-- - ready: whether a queue has a ready job.
+-- - next_delayed: the first due time after due_mark in any queue, or NULL.
+-- - control_version: a counter of pauses, restarts and cancel requests.
+-- - round_at: when one of the queues next needs a round, or NULL.
 CREATE OR REPLACE FUNCTION @.poll(
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     listener_key bigint, listener_ttl bigint, due_mark bigint,
@@ -148,9 +163,9 @@ BEGIN
     elapsed_us := @.microseconds_since(started);
 END $$;
 
--- A worker with many queues cannot change a row for each whenever it becomes busy or idle. It lists
--- them once, under the complement of its key. These rows count only while the worker is also a
--- listener of the queue ''.
+-- Registers the queues of a worker that has too many to change a row for each whenever it becomes
+-- busy or idle. They are stored once, under the bitwise complement of its key. These rows count
+-- only while the worker is also a listener of the queue '', so that one row switches them all.
 CREATE OR REPLACE FUNCTION @.register_watch(queues text[], listener_key bigint, ttl bigint)
 RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -163,9 +178,10 @@ BEGIN
     ON CONFLICT DO NOTHING;
 END $$;
 
--- Returns the queues that have ready jobs, unprocessed job events (the journal), or a timer within
--- ahead_ms. claimed_for says how long another process has locked that work. The recursive queries
--- read one index entry for each queue that has rows.
+-- Returns the queues that have ready jobs, or that need a round now or within ahead_ms. A queue can
+-- occur more than once. due_in is the time until the work is due, and claimed_for is how long
+-- another process's round may still lock it. Both are milliseconds and can be negative. The
+-- recursive queries read one index entry for each queue that has rows.
 CREATE OR REPLACE FUNCTION @.find_work(ahead_ms bigint)
 RETURNS TABLE (queue_name text, due_in bigint, claimed_for bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

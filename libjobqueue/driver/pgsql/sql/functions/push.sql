@@ -1,17 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs. A rank encodes the priority. `result` is a PUSH_* code, and `owner_id` is the job
--- that owns the unique key.
+-- Inserts jobs. push.c calls push_plain() for one ordinary job, push_single() for any other single
+-- job, and push_items() for a batch. Applications call add_message() and push_message() in their
+-- own transactions.
 --
--- push.c calls push_plain() for one ordinary job, push_single() for any other single job, and
--- push_items() for a batch. Applications call add_message() and push_message() in their own
--- transactions. A journaled job is one whose end is reported to its flow, and is_tracked and
--- dedup_ms are the push options `track` and `idempotent_for`.
+-- The owner of a unique key is the live job that has the key and no `predecessor` to wait for. The
+-- `result` of a push is one of:
+-- - PUSH_STORED: the job was inserted.
+-- - PUSH_CONFLICT: nothing was stored, because the job owner_id owns the key.
+-- - PUSH_REPLACED: the job owner_id was overwritten. If the owner is running, the push becomes a
+--   new job that waits for the key, and owner_id is the pushed id.
+-- - EEXISTS or EFULL: the id exists, or the queue is at its capacity.
+--
+-- A rank is the sort key that encodes the priority. A job with a group is blocked until the group's
+-- limits let it run. A journaled job reports its end to its flow (chain, batch or graph), a tracked
+-- job keeps its result, and dedup_ms is how long the id stays taken after the job has ended.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- `due` is 0 for now, a time, or a negated delay.
+-- Returns when a job is due. `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
@@ -66,6 +74,8 @@ BEGIN
                 AND j.state = {LIVE} AND j.predecessor IS NULL;
         END IF;
 
+        -- `result` is NULL if no conflicting job was found. Unless the queue is full, the loop then
+        -- repeats, as it does for PUSH_RETRY.
         IF result IS NULL AND remaining <= 0 THEN
             result := {EFULL};
         END IF;
@@ -102,9 +112,7 @@ BEGIN
         -- reached them.
         PERFORM @.await_standbys();
     ELSIF result IN ({PUSH_STORED}, {PUSH_REPLACED}) THEN
-        -- A size_delta row counts the new job against the capacity. A replacing push normally
-        -- overwrites a job and adds none. If the key's owner is reserved, however, the push is
-        -- stored as a new job, and owner_id equals job_id.
+        -- If the push has added a job, count it against the capacity.
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
@@ -125,6 +133,7 @@ DECLARE
     new_seq bigint;
     has_listeners boolean;
 BEGIN
+    -- A delayed job, or one for a queue with a capacity, is left to push_single().
     INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
     SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
     WHERE due = 0 AND NOT EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name)
@@ -147,8 +156,8 @@ END $$;
 -- and `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
 --
 -- An INSERT waits for a transaction that is changing the owner of its unique key, such as one that
--- has executed a doneStatement. With check_keys_first, the item conflicts with that owner at once.
--- The coordinator needs this, because its whole queue would wait with it.
+-- completes that job for an application. With check_keys_first, the item conflicts with that owner
+-- at once. kv_commit() needs this, because the queue's limits and schedules would wait with it.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
@@ -168,12 +177,13 @@ DECLARE
     common_group bytea := CASE WHEN cardinality(group_names) = 1 THEN group_names[1] END;
     common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
     has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
-    grouped bigint[];
+    seqs_to_block bigint[];
     item_flags smallint;
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
         OR (check_keys_first AND num_nonnulls(VARIADIC keys) > 0);
+    -- The free capacity of each of limited_queues.
     remaining bigint[];
     initially_remaining bigint[];
     limited_index int;
@@ -211,14 +221,14 @@ BEGIN
             )
             SELECT coalesce(min(n.available_at), now_ms),
                 array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
-            INTO earliest, grouped FROM inserted n WHERE has_delays OR has_groups;
+            INTO earliest, seqs_to_block FROM inserted n WHERE has_delays OR has_groups;
         EXCEPTION WHEN unique_violation THEN
             one_by_one := true;
         END;
     END IF;
 
-    IF grouped IS NOT NULL THEN
-        PERFORM @.block_jobs(grouped);
+    IF seqs_to_block IS NOT NULL THEN
+        PERFORM @.block_jobs(seqs_to_block);
     END IF;
 
     -- Capacities, replacements and conflicts need a decision for each job.
@@ -260,6 +270,7 @@ BEGIN
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
+        -- Each job that became blocked has written an event. Combine them into one per group.
         PERFORM @.merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
         -- As in push_single(), a conflicting job must be replicated before it is reported.
         PERFORM @.await_standbys();
@@ -271,8 +282,10 @@ BEGIN
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
--- Inserts the jobs that run the `failed` callbacks of dead jobs, for the outcomes (settlements) at
--- these positions. settle.c flattens the jobs into the two arrays.
+-- Inserts the internal jobs that run the `failed` callbacks of dead jobs. Each takes HOOK_NUMBERS
+-- elements of `numbers` and HOOK_STRINGS of `strings`. Its HOOK_POSITION says which job of the
+-- caller's request it belongs to. It is inserted only if that is in `positions`, the list of those
+-- that took effect.
 CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
@@ -296,8 +309,9 @@ BEGIN
     HAVING count(*) > 0;
 END $$;
 
--- Appends a message to a queue's journal in the application's transaction. With the id of a job,
--- the message is a deferred push or signal. Returns the same row as push().
+-- Leaves a message in the table `journal`, which a worker processes after the application's
+-- transaction has committed. With a job_id, the message asks the worker to push that job or send it
+-- a signal. Returns job_id and 'stored'.
 CREATE OR REPLACE FUNCTION @.add_message(
     queue_name text, job_id text, message bytea, OUT id text, OUT result text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -309,7 +323,8 @@ BEGIN
     result := 'stored';
 END $$;
 
--- Pushes an encoded job in the application's transaction. Returns the same row as push().
+-- Pushes a job that is already encoded, in the application's transaction. It is unrelated to
+-- add_message(): message_id is the job's id. Returns that id and 'stored', 'duplicate' or 'full'.
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,

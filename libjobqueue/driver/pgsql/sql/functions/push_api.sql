@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- push(), the documented function for pushing in the application's own transaction.
+-- push(), the public function with which any SQL client can push a job in its own transaction, and
+-- the helpers that validate its arguments. doc/operations/postgresql.md documents it.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -41,6 +42,7 @@ DECLARE
     tag text;
     tagged jsonb;
 BEGIN
+    -- A number that is out of range has at least 19 digits, because jsonb prints no exponents.
     IF serialized ~ '[0-9]{19}' THEN
         FOR number IN SELECT (x #>> '{}')::numeric
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "number")') x
@@ -53,12 +55,15 @@ BEGIN
             END IF;
         END LOOP;
     END IF;
+
+    -- More than 64 levels need more than 128 brackets.
     IF length(serialized) > 128 AND jsonb_path_exists(value,
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
         PERFORM @.reject('payload', 'nested at most 64 levels deep');
     END IF;
+
     -- An object whose only key is $bytes, $time, $double or $map stands for a value that JSON
-    -- cannot express.
+    -- cannot express. They hold base64, a time, a non-finite number and a list of pairs.
     IF strpos(serialized, '"$') > 0 THEN
         FOR tag, tagged IN SELECT e.key, e.value
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "object")') x,
@@ -82,7 +87,8 @@ BEGIN
     END IF;
 END $$;
 
--- Generates a UUIDv7.
+-- Generates a UUIDv7: 48 bits of time, the version digit 7, and random digits, of which one is the
+-- variant (8, 9, a or b).
 CREATE OR REPLACE FUNCTION @.new_id()
 RETURNS text LANGUAGE sql VOLATILE AS $$
     SELECT concat_ws('-', substr(time_hex, 1, 8), substr(time_hex, 9, 4),
@@ -95,8 +101,9 @@ RETURNS text LANGUAGE sql VOLATILE AS $$
             pg_postmaster_start_time()::text) AS random_hex) parts
 $$;
 
--- Takes only the options that are columns of a job, and only inserts. `result` is stored, full or
--- duplicate. See doc/operations/postgresql.md.
+-- Validates and pushes one job with a JSON payload. Returns its id, and as `result` 'stored',
+-- 'full' (the queue is at its capacity) or 'duplicate' (the id exists). An invalid argument raises
+-- an error.
 CREATE OR REPLACE FUNCTION @.push(
     queue text, name text, payload jsonb, delay interval DEFAULT NULL, at timestamptz DEFAULT NULL,
     priority int DEFAULT NULL, version int DEFAULT NULL, group_name text DEFAULT NULL,
@@ -135,6 +142,8 @@ BEGIN
         PERFORM @.reject('id',
             '1 to 128 characters from A-Z a-z 0-9 _ . : - and begin with a letter or digit');
     END IF;
+
+    -- push_message() takes the due time as one number: a time, a negated delay, or 0 for now.
     result := (@.push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
         coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
         is_journaled => 0, is_tracked => 0, dedup_ms => 0)).result;

@@ -1,16 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- The query that reserves jobs. It locks the first ready and rescued entries of a queue with FOR
--- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue. Rescued
--- jobs were recovered from workers whose lease expired. new_nonce is a random number that
--- identifies the new reservations.
+-- Reserves jobs. exchange.sql calls reserve() for each queue of a worker's fetch.
+--
+-- A job that can run has an entry (a row) in the table `ready`, or in `rescued` if it was taken
+-- back from a worker whose lease expired. Both are sorted in delivery order: by rank, which encodes
+-- the priority, then by available_at, and then by the job's primary key, seq.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Reserves jobs of one queue in delivery order. The scan of each rank starts after the position
--- (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the beginning if mark_at is
--- NULL. max_bytes is NULL for no limit.
+-- Moves the first unlocked entries of a queue to `reserved`, under the random number new_nonce that
+-- identifies these reservations. It takes up to max_jobs, of which up to max_rescued are rescued,
+-- and stops after the job whose body reaches max_bytes (NULL for no limit). `seqs` is NULL if there
+-- are none.
+--
+-- To skip deleted rows, the scan of each rank starts after the position (mark_at, mark_seq) that
+-- the worker remembers (scan_start.c), or at the beginning if mark_at is NULL.
 CREATE OR REPLACE FUNCTION @.reserve(
     queue_name text, worker_key int, new_nonce bigint, mark_at bigint[], mark_seq bigint[],
     max_jobs bigint, max_rescued bigint, max_bytes bigint,
@@ -61,7 +66,9 @@ BEGIN
         FROM @.job j WHERE j.seq = job_seq) IS TRUE;
 END $$;
 
--- Deletes surplus ready entries, which make reserve() fail with a unique violation.
+-- Repairs queues in which a job has more than one entry, by deleting the entries that are
+-- duplicates or do not match their job. The driver calls this after reserve() has failed with a
+-- unique violation.
 CREATE OR REPLACE FUNCTION @.delete_stale_entries(queues text[]) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN

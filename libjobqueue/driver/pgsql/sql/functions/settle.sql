@@ -1,18 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
--- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead,
--- retry, requeue (return to the old position) or block (wait for the coordinator's admission).
--- Three more operations leave the job reserved: storing its progress, releasing its unique key and
--- reporting its start.
+-- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead, retry,
+-- requeue (return to the old position) or block (wait for a limit). exchange() calls
+-- complete_many() for jobs that only need deleting, and settle_many() for the rest. A settlement is
+-- accepted only if the worker still has the reservation.
 --
--- A reservation is identified by the job's primary key (seq) and a random number (nonce). The fence
--- is a delivery count that is never reset. A successor is a job that waits for a reserved job to
--- release its unique key.
---
--- exchange() calls complete_many() for jobs that only need deleting, and settle_many() for the
--- rest. The journal is the table of job events for the coordinator, the code that applies limits
--- and advances flows. A job's admission flags record that it counts against a limit, and `rank | 1`
--- marks it as having to pass the limits again.
+-- Terms:
+-- - seq, nonce: a job's primary key, and a random number per fetch. Together they identify a
+--   reservation.
+-- - fence: a delivery count that is never reset. Like `deliveries`, it is incremented when the
+--   reservation ends, so that reserving need not update the job's row.
+-- - details: a job's error, history and result, in the table job_detail.
+-- - attachments: named values that are stored with a job, such as the signals sent to it.
+-- - successor: a job that waits for this job to release its unique key.
+-- - admission: flags which record that the job counts against its group's limits. Such a job has an
+--   even rank (sort key), which puts it first in its priority. `rank | 1` undoes that.
+-- - journal: the table through which limits and flows learn of changes. journal_changes() reports
+--   that a job loses its admission flags, except kept_flags, and reports the event of a flow's
+--   member (job.journaled).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -29,8 +34,8 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- Applies a settlement that leaves the job reserved. Returns false if the worker has lost the
--- reservation.
+-- Applies a settlement that leaves the job reserved: stores its progress, releases its unique key,
+-- or tells its limits that it has started. Returns false if the worker has lost the reservation.
 CREATE OR REPLACE FUNCTION @.update_reserved_job(
     worker_key int, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea
 ) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -73,9 +78,13 @@ RETURNS anyarray LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
--- Ends the reservations of a series: jobs of one queue and one fetch, whose settlements differ only
--- in their delays and details (settle.c). The number of statements does not depend on the number of
--- jobs. The arrays have one element per job. Returns the accepted jobs.
+-- Applies the outcome `op` to a series: jobs of one queue and one fetch, whose settlements differ
+-- only in their delays and details. The arrays have one element per job. The number of statements
+-- does not depend on the number of jobs. Returns the accepted jobs, or NULL if there are none.
+--
+-- keep_ms is how long an ended job is retained. With 0, a done job is deleted now and a dead one
+-- never. `awaits` says that a retry's delay is the timeout of a wait for the attachment
+-- job.awaited.
 CREATE OR REPLACE FUNCTION @.settle_series(
     worker_key int, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint,
     keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false,
@@ -93,10 +102,10 @@ DECLARE
     adds_detail boolean := num_nonnulls(history_entries[1], errors[1], results[1]) > 0;
     queue_name text;
     accepted bigint[];
-    -- A job is accepted but not changed if its row was deleted manually.
+    -- What the UPDATE of `job` returned. changed.seqs lacks any job whose row was deleted manually.
     changed record;
 BEGIN
-    -- A settlement is accepted only if the worker still has the reservation.
+    -- End those reservations that the worker still has.
     WITH deleted AS (
         DELETE FROM @.reserved r
         WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
@@ -170,6 +179,7 @@ BEGIN
                 group_name = coalesce(new_group, j.group_name)
             WHERE j.seq = ANY (seqs);
         END IF;
+        -- A job of a group that runs in order keeps its turn while it waits for the retry.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
         WITH updated AS (
             UPDATE @.job j SET
@@ -234,6 +244,8 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN {OP_BLOCK} THEN
+        -- A job that changes its group gives up its admission in the old one here. Otherwise
+        -- block_jobs() does that, and puts a job that was admitted at the front of its group.
         IF new_group IS NOT NULL THEN
             PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
         END IF;
@@ -251,6 +263,7 @@ BEGIN
     -- Store the details: each job's history entry, error and result.
     IF adds_detail THEN
         PERFORM @.append_history(seqs, history_entries, errors, results);
+        -- Leave no details behind for jobs that no longer exist.
         IF cardinality(changed.seqs) IS DISTINCT FROM cardinality(seqs) THEN
             DELETE FROM @.job_detail d
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
@@ -265,8 +278,10 @@ BEGIN
     RETURN changed.seqs;
 END $$;
 
--- Applies settlements in order and returns the accepted ones. settle.c flattens the numeric fields
--- of all settlements into `numbers`, and marks the last settlement of each series.
+-- Applies settlements in order, and returns the reservations of the accepted ones. Each settlement
+-- has FIELD_COUNT elements of `numbers`, and one of each array from `errors` to new_bodies. The
+-- loop collects settlements up to one with FIELD_ENDS_SERIES, and applies them together. The hook_
+-- arrays describe the jobs that run `failed` callbacks, which are pushed for accepted settlements.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
     results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[],
@@ -381,7 +396,9 @@ BEGIN
             PERFORM @.free_capacity(completed.queue, cardinality(completed.members));
         END LOOP;
     END LOOP;
-    -- Jobs with a job_detail row, a successor or attachments need delete_jobs().
+
+    -- Most jobs need only this DELETE. The others have to be reported in the journal, or have
+    -- related rows, and are handled below. has_detail is also set if the job has a successor.
     DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
         AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;

@@ -3,6 +3,10 @@
 -- Job counts and queue names. A job that is due or whose lease has expired counts as ready, even
 -- before maintenance has moved it.
 --
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired).
+--
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
@@ -36,9 +40,12 @@ BEGIN
     capacity := @.get_capacity(queue_name);
 END $$;
 
--- Counts a large queue in pages, so that no statement takes long. Counts up to max_jobs jobs after
--- the position after_* in the table that `part` names, and returns the position of the last one.
--- The part 'other' has the remaining unfinished jobs, and is counted at once.
+-- Counts one page of a queue's unfinished jobs, so that a large queue needs no long statement.
+-- `part` names the table. The page has up to max_jobs entries after the index position after_*,
+-- where the lane is a blocked job's group and the rank encodes the priority. Returns their number
+-- and the position of the last one, or NULLs if the page is empty.
+--
+-- The part 'other' has the rescued and reserved jobs, which are few and are counted at once.
 CREATE OR REPLACE FUNCTION @.count_backlog(
     queue_name text, part text, max_jobs bigint,
     after_lane bytea, after_rank bigint, after_time bigint, after_seq bigint,
@@ -51,6 +58,7 @@ BEGIN
             + (SELECT count(*) FROM @.queue_reservations(queue_name));
         RETURN;
     END IF;
+    -- Only one branch of the UNION returns rows. The descending sort picks the last of them.
     SELECT count(*) OVER (), page.* INTO total, last_lane, last_rank, last_time, last_seq FROM (
         (SELECT ''::bytea, e.rank, e.available_at, e.seq FROM @.ready e
             WHERE part = 'ready' AND e.queue = queue_name
@@ -70,8 +78,9 @@ BEGIN
     ) page ORDER BY 2 DESC, 3 DESC, 4 DESC, 5 DESC LIMIT 1;
 END $$;
 
--- A queue exists while it has jobs, current metrics, a capacity, or keys or journal entries of the
--- coordinator. The recursive queries read one index entry per queue.
+-- Returns the names of all queues. There is no table of them: a queue exists while it has jobs,
+-- current metrics, a capacity, data of limits, schedules or flows (`kv`), or unprocessed events
+-- (`journal`). Each recursive query is a SELECT DISTINCT that reads one index entry per queue.
 CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE

@@ -1,17 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes that replace the owner of a unique key.
+-- Handles a push with on_duplicate=replace whose unique key belongs to another job, the owner.
 --
--- A reserved owner cannot be replaced, so the new job becomes its successor: a job that waits until
--- the owner (its predecessor) releases the key. The push updates the owner's row. A worker that is
--- acknowledging the owner therefore waits and then sees the successor, or fails with a
--- serialization error. An owner with attachments is treated like a reserved one.
+-- A waiting owner is overwritten. An owner that has begun its work cannot be: one that is reserved,
+-- or that has attachments (values stored with it, such as the results of its handler's steps). The
+-- new job then becomes its successor, which stays delayed until the owner, its predecessor,
+-- releases the key. Further pushes overwrite the successor.
+--
+-- Adding a successor updates the owner's row. A worker that is acknowledging the owner therefore
+-- waits and then sees the successor, or fails with a serialization error.
+--
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
--- its id. The job keeps its id, enqueue time, history and dedup_ms.
+-- Overwrites a waiting job whose entry the caller has removed, adds a new entry, and returns the
+-- job's id. The job keeps its id, enqueue time and history. Unless max_wait is 0, it is not
+-- postponed beyond that long after its first push.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, job_name text, job_version int, job_rank smallint, due_at bigint,
     job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint,
@@ -20,6 +28,7 @@ CREATE OR REPLACE FUNCTION @.overwrite(
 DECLARE
     job record;
 BEGIN
+    -- If the job counted against a limit (job.admission), report that it no longer does.
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
     UPDATE @.job j SET
         group_name = job_group, admission = 0,
@@ -43,8 +52,12 @@ BEGIN
     RETURN job.id;
 END $$;
 
--- Takes the parameters of push_one(). `result` is NULL if the key has no owner, and PUSH_RETRY if
--- the owner changed its state concurrently.
+-- Applies a replacing push. `remaining` is the queue's free capacity, or NULL if it is unlimited.
+-- `result` is one of:
+-- - PUSH_REPLACED: owner_id is the overwritten job or the new successor.
+-- - EEXISTS or EFULL: the id exists, or there is no room for a successor.
+-- - PUSH_RETRY: the owner changed its state concurrently, and the caller should try again.
+-- - NULL: the key has no owner.
 CREATE OR REPLACE FUNCTION @.replace(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean,
@@ -54,8 +67,9 @@ CREATE OR REPLACE FUNCTION @.replace(
 DECLARE
     key_owner record;
     target bigint;
+    new_seq bigint;
     owner_due_at bigint;
-    keeps_owner boolean := false;
+    owner_has_attachments boolean := false;
     was_waiting boolean := false;
 BEGIN
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM @.job j
@@ -72,13 +86,14 @@ BEGIN
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
         SELECT j.seq, j.available_at, j.has_attachments
-        INTO target, owner_due_at, keeps_owner FROM @.job j
+        INTO target, owner_due_at, owner_has_attachments FROM @.job j
         WHERE j.seq = key_owner.seq AND j.state = {LIVE} AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
             AND j.queue IS NOT DISTINCT FROM job_queue -- unlike `=`, this selects no index
         FOR NO KEY UPDATE;
-        -- Workers skip a locked entry. If this push had to wait for another one that left the job
-        -- due, it gives them time to reserve the job before it locks the entry again.
+        -- Workers skip a locked entry, so continuous pushes could keep a due job from ever being
+        -- reserved. A changed due time shows that another push has just overwritten the job. If the
+        -- job is due, give the workers 5 ms before locking its entry again.
         PERFORM pg_sleep(0.005)
         WHERE owner_due_at <> key_owner.available_at AND owner_due_at <= now_ms;
     END IF;
@@ -94,14 +109,17 @@ BEGIN
     END IF;
 
     -- Overwrite the target if it is still waiting. Otherwise add a successor.
-    IF NOT keeps_owner THEN
+    IF NOT owner_has_attachments THEN
         was_waiting := @.remove_entries(target) <> '{}';
     END IF;
     IF was_waiting THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, is_tracked, max_wait, now_ms);
-    ELSIF NOT keeps_owner AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
+    ELSIF NOT owner_has_attachments
+        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq)
+    THEN
+        -- The job was seen neither waiting nor reserved, so it is moving between the tables.
         result := {PUSH_RETRY};
     ELSIF remaining <= 0 THEN
         result := {EFULL};
@@ -110,14 +128,14 @@ BEGIN
             header, body, group_name, tracked, dedup_ms, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
             job_header, job_body, job_group, is_tracked, job_dedup_ms, key_owner.seq)
-        ON CONFLICT DO NOTHING RETURNING seq INTO target;
+        ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
         IF NOT FOUND THEN
             result := {EEXISTS};
             RETURN;
         END IF;
         -- has_detail makes the deletion of the owner look for its successor.
-        UPDATE @.job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
-        PERFORM @.add_entry(target, job_queue, job_rank, due_at, length(job_body), now_ms,
+        UPDATE @.job j SET successor = new_seq, has_detail = true WHERE j.seq = key_owner.seq;
+        PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
             job_group IS NOT NULL, successor => true);
         result := {PUSH_REPLACED};
         owner_id := job_id;
@@ -142,7 +160,8 @@ BEGIN
         WHERE d.is_successor AND d.due = job.available_at AND d.seq = job.seq;
         PERFORM @.add_entry(
             job.seq, job.queue, job.rank, job.available_at, job.size, now_ms, job.has_group);
-        -- The job may sort before the position at which the workers' scans start.
+        -- Workers resume scanning after the last job that they took, and could miss an overdue job.
+        -- Make them scan from the start.
         IF job.available_at < now_ms - {LATE_MS} AND NOT job.has_group THEN
             PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
         END IF;

@@ -3,9 +3,11 @@
 -- An operator's actions on jobs that are given by id: retry a dead job, delete a job, or run a
 -- delayed job now. update.c calls update_jobs(), at the end of this file.
 --
--- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. The
--- journal is the table of job events for the coordinator, the code that applies limits and advances
--- flows. Attachments are named values that are stored with a job, such as the results of its steps.
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired). The journal is the table through which limits and flows (chains,
+-- batches and graphs) learn of job events. Attachments are named values that are stored with a job,
+-- such as the saved results of its handler's steps.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -17,11 +19,13 @@ DECLARE
     job record;
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
-    -- A cancelled job occupied no capacity, and does so again from now on.
+    -- Unlike other dead jobs, a cancelled one did not count against the capacity. Add it back.
     PERFORM @.free_capacity(j.queue, -1) FROM @.job j
     WHERE j.seq = job_seq AND j.reason = {REASON_CANCELLED};
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+        -- The job must pass its limits anew, so it returns to the sort key and the group with which
+        -- it was pushed.
         rank = j.rank | 1, group_name = {group_without_suffix},
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
@@ -37,8 +41,11 @@ BEGIN
     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
 END $$;
 
--- Deletes jobs of one queue that have no entry, and reports the event. For done jobs that is
--- JOB_EVENT_NONE. Done and cancelled jobs occupy no capacity.
+-- Deletes jobs of one queue that have no entry, writes job_event to the journal where needed, and
+-- frees their capacity. job_event also tells what the jobs were:
+-- - JOB_EVENT_CLEARED: waiting jobs, which all occupied capacity.
+-- - JOB_EVENT_DEAD_DELETED: dead jobs, which did unless they were cancelled.
+-- - JOB_EVENT_NONE: done jobs, which did not.
 CREATE OR REPLACE FUNCTION @.discard_jobs(queue_name text, seqs bigint[], job_event int)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -86,11 +93,12 @@ BEGIN
     END IF;
 END $$;
 
--- Applies an UPDATE_* action, and returns one result per id:
+-- Applies UPDATE_RETRY, UPDATE_DELETE or UPDATE_RUN_NOW. With a new_body, a job that will run also
+-- gets that payload. Returns one result per id:
 -- - 0: the action was applied, or with dry_run would have been.
 -- - ENOTFOUND: the job's state is not in the bit mask `states`, or the job has run since the caller
 --   read its delivery count (`fences`).
--- - EPENDING: only_plain is set, and the job is reported in the journal or has attachments.
+-- - EPENDING: only_plain is set, and the job is a member of a flow or has attachments.
 -- - ELIMIT: its retention has ended.
 -- - EEXISTS: another job owns its unique key.
 -- - EINVAL: it waits for an attachment, such as a signal.
@@ -136,7 +144,8 @@ BEGIN
             END IF;
             PERFORM @.end_delay(job.seq, job.available_at, now_ms);
         ELSIF job.unique_key IS NULL AND new_body IS NULL THEN
-            -- This retry cannot conflict, so it is spared the subtransaction of the next branch.
+            -- The action is UPDATE_RETRY. Without a key it cannot conflict, so it is spared the
+            -- subtransaction of the next branch.
             PERFORM @.retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
@@ -149,7 +158,8 @@ BEGIN
         END IF;
     END LOOP;
 
-    -- The second call finds the due jobs that maintenance made ready during the first.
+    -- The deletion misses a job that maintenance is just moving from `delayed` to `ready`, so it is
+    -- tried twice.
     not_deleted := @.delete_unreserved(to_delete);
     not_deleted := @.delete_unreserved(not_deleted);
     RETURN QUERY SELECT CASE WHEN u.seq = ANY (not_deleted) THEN {ENOTFOUND} ELSE u.result END

@@ -13,6 +13,8 @@ SELECT * FROM @.job_info(
     ARRAY[@.find_seq(:id, :queue)], NULL, NULL, false, :omits_large, @.now_ms());
 
 -- fragment: page_keys
+-- A listing first finds the sort keys of a page. This collects them into the arrays from which
+-- job_info() reads the jobs.
 pg_catalog.array_agg(key_seq) AS seqs, pg_catalog.array_agg(key_rank) AS ranks,
 pg_catalog.array_agg(key_time) AS times
 

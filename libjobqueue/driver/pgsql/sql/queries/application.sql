@@ -6,9 +6,9 @@
 -- types, such as asyncpg, accept a string. common.sql explains the notation.
 
 -- fragment: database_id
--- A number that tells whether the application is connected to the store's database. If it is not, a
--- push returns no row. The start time identifies the server. A restored copy would have the same
--- system identifier.
+-- A number that identifies the database: the server's start time XOR the database's OID. A push
+-- compares it with the store's, and returns no row if the application is connected elsewhere. The
+-- server's system identifier would not do, because a restored copy has the same one.
 ((extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint
     # ((SELECT oid::bigint FROM pg_database WHERE datname = current_database()) << 31))
 
@@ -28,15 +28,18 @@ SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea
 WHERE coalesce(:database_id::bigint = {database_id}, true);
 
 -- name: tx_done
+-- Completes a job. Raises an error if the worker has lost the reservation (seq, nonce).
 -- params: id, worker_id, seq, nonce, keep_ms, drop_body, result, history_entry
 SELECT @.done(
     :id::text, :worker_id::text, :seq::bigint, :nonce::bigint, :keep_ms::bigint, :drop_body::bigint,
     :result::text::bytea, :history_entry::text::bytea
 ) AS done;
 
--- The remaining statements are those of jobq_tx_dialect, which describes them.
+-- The core uses the remaining statements (jobq_tx_dialect) to create a flow, that is, a chain,
+-- batch or graph, or to send a signal. Flows are stored in the key-value table `kv`.
 
 -- name: tx_database_get
+-- The schema version is stored as the default of the first column of schema_version.
 SELECT {database_id} AS id,
     (SELECT pg_get_expr(adbin, adrelid)::bigint FROM pg_attrdef
      WHERE adrelid = to_regclass('@.schema_version') AND adnum = 1) AS version,
@@ -56,8 +59,8 @@ SELECT @.count_jobs(:queue::text);
 SELECT encode(value, 'hex') FROM @.kv WHERE queue = :queue::text AND key = :key::text::bytea;
 
 -- name: tx_keys_add
--- The keys of a new flow cannot be in a gap (../functions/gaps.sql). Gaps exist only in the ranges
--- that are read together with a claim, such as those of timers.
+-- The caller appends one tx_keys_add_row per key. Other writers of `kv` must update the ranges that
+-- scans skip as empty (../functions/gaps.sql), but those never cover the keys of a new flow.
 INSERT INTO @.kv (queue, key, value) VALUES;
 
 -- name: tx_keys_add_row
@@ -65,6 +68,7 @@ INSERT INTO @.kv (queue, key, value) VALUES;
 (:queue::text, :key::text::bytea, :value::text::bytea);
 
 -- name: tx_key_swap
+-- Compare-and-swap: writes the key if it is missing or still has the expected value.
 -- params: queue, key, value, expected
 INSERT INTO @.kv AS k (queue, key, value)
 VALUES (:queue::text, :key::text::bytea, :value::text::bytea)
@@ -76,6 +80,8 @@ WHERE k.value = :expected::text::bytea;
 SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
 
 -- name: tx_job_queue_get
+-- Finds the queue of a job that is not done, or that so far exists only as the message of
+-- tx_push_deferred. Both parameters are the job's id.
 -- params: id, message_id
 SELECT queue, (state = {DEAD})::int AS is_dead FROM @.job WHERE id = :id::text AND state <> {DONE}
 UNION ALL

@@ -20,17 +20,18 @@
 -- job.predecessor of a job that has released its unique key.
 -- constant: KEY_RELEASED = 0
 
--- A result of a push that never leaves the server. The others are those of jobq_push.result.
+-- Tells push_one() to try again after a concurrent change. Clients never see this result.
 -- constant: PUSH_RETRY = 3
 
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow (2^61).
 -- constant: MAX_COUNTER = 2305843009213693952
 
--- Ten years.
+-- The longest delay: ten years.
 -- constant: MAX_SECONDS = 315619200
 
--- A job that becomes ready this late may sort before the position at which the workers' scans start
--- (LAG_MS in scan_start.c).
+-- Workers resume their scans at a position at least one second in the past (scan_start.c). They
+-- could miss a job that becomes ready more than this long after its due time, and must then be told
+-- to scan from the start.
 -- constant: LATE_MS = 800
 
 -- fragment: ENTRY_POINT
@@ -40,7 +41,8 @@ SET enable_bitmapscan = off SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
 
 -- fragment: unreserved_state
--- The state that is reported for the job j at the time now_ms, unless it is reserved.
+-- The state that is reported for the job j at the time now_ms, unless it is reserved. A successor,
+-- which waits for another job's unique key, counts as delayed. A blocked job waits for a limit.
 CASE WHEN j.state <> {LIVE} THEN j.state
     WHEN @.is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM @.delayed e
         WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq)
@@ -51,12 +53,16 @@ CASE WHEN j.state <> {LIVE} THEN j.state
     ELSE {READY} END
 
 -- fragment: may_be_retrying
--- The condition of the index jobqueue_job_retrying.
+-- The condition of the index jobqueue_job_retrying. A suspension is a run that ended in order to
+-- continue later, and `awaited` is set while a job waits for a signal.
 (failures > 0 OR crashes > 0 OR suspensions > 0) AND state = {LIVE} AND awaited IS NULL
 
 -- fragment: is_retrying
--- Whether the job j of the queue queue_name waits for another try at the time now_ms. Either an
--- attempt has failed and no live worker has the job, or it is delayed after the error of a step.
+-- Whether the job j of the queue queue_name waits for another try at the time now_ms. It does in
+-- two cases:
+-- - An attempt has failed or crashed, and no live worker has the job.
+-- - One step of its handler has failed and will be repeated. That counts as a suspension, and is
+--   recognized by a delay with a stored error and no release.
 {may_be_retrying} AND CASE WHEN j.failures > 0 OR j.crashes > 0
     THEN j.seq NOT IN (
         SELECT r.seq FROM @.queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms)

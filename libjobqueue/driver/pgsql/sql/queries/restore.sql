@@ -3,10 +3,15 @@
 -- Inserts jobs and their unprocessed events (journal entries) exactly as another store has returned
 -- them, when a store is copied (restore.c). common.sql explains the notation, and ../schema.sql the
 -- columns.
+--
+-- A job becomes a row of `job`, whose primary key is `seq`. A waiting job also gets a row in the
+-- table of its state: ready, rescued (ready again after a lease expired), delayed or blocked
+-- (waiting for a limit).
 
 -- name: restore_jobs
--- Each parameter but the queue is an array. A part is an attachment of the job at the position
--- part_job, or an entry of its history if the key is NULL.
+-- The parameters up to has_attachments are arrays with one element per job, and booleans are 0 or
+-- 1. `n` numbers the jobs. The part_* arrays list what a job can have many of: attachments (named
+-- values), and history entries, whose key is NULL. part_job is the `n` of their job.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
@@ -42,6 +47,8 @@ WITH source AS (
         num_nonnulls(error, result, history) > 0 AS has_detail,
         CASE WHEN state IN ({DONE}, {DEAD}) THEN state ELSE {LIVE} END AS state,
         CASE WHEN state = {DEAD} THEN died_at END AS died_at,
+        -- `predecessor` is NULL for the owner of a unique key. For a job that waits for the key, it
+        -- is that owner, which an earlier call has restored.
         CASE WHEN unique_role = {UNIQUE_NONE} AND unique_key IS NOT NULL THEN {KEY_RELEASED}
             WHEN unique_role = {UNIQUE_SUCCESSOR} THEN (
                 SELECT o.seq FROM @.job o WHERE o.queue = :queue AND o.unique_key = s.unique_key
@@ -74,12 +81,14 @@ WITH source AS (
     FROM jobs WHERE state = {DELAYED}
 )
 INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+-- The rank encodes the priority. Subtracting RANKS puts a job at the front of its group.
 SELECT :queue, group_name, rank - goes_first * {RANKS}, available_at, seq
 FROM jobs WHERE state = {BLOCKED};
 
 -- name: restore_entries
 -- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
+-- The calls of unnest() advance together, which gives one row per event.
 INSERT INTO @.journal (queue, group_name, id, header, data, kind, old_admission, new_admission,
     event, reason, job_count, mark, is_arrival)
 SELECT :queue, unnest(:group_name), pg_catalog.convert_from(unnest(:id), 'UTF8'), unnest(:header),

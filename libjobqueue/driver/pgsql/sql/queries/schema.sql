@@ -38,6 +38,7 @@ CREATE SCHEMA {SCHEMA};
 
 -- name: save_grantees
 -- Stores the input of ../privileges.sql: the functions, and the roles that can execute them now.
+-- The grants on three main functions stand for all of them.
 -- params: function_names
 SELECT set_config('jobqueue.functions', :function_names::text, true),
     set_config('jobqueue.grantees', coalesce(string_agg(

@@ -21,6 +21,7 @@ SELECT * FROM @.exchange(
     :running_seqs, :running_nonces, :skip_locked);
 
 -- name: attachments
+-- Writes and reads the named values that are stored with a job.
 -- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read, no_wait
 SELECT * FROM @.attachments(
     :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read, :no_wait);
@@ -30,6 +31,7 @@ SELECT * FROM @.attachments(
 SELECT @.delete_stale_entries(:queues);
 
 -- name: renew
+-- The heartbeat, which extends the worker's lease.
 -- params: worker_id, lease_ms, running_seqs, running_nonces, host, pid, queues, handlers, processes
 -- params: label, status, schedules
 SELECT * FROM @.renew(
@@ -48,11 +50,13 @@ SELECT * FROM @.worker_reservations(:worker_id);
 SELECT * FROM @.list_workers();
 
 -- name: poll
+-- Checks for ready jobs, and registers an idle worker for notifications.
 -- params: queues, epochs, scan_modes, marks_at, marks_seq, listener_key, listener_ttl, due_mark
 SELECT * FROM @.poll(
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
 
 -- name: register_watch
+-- Registers a long list of queues for notifications, once for many waits.
 -- params: queues, listener_key, ttl
 SELECT @.register_watch(:queues, :listener_key, :ttl);
 
