@@ -4,6 +4,9 @@
  * "summary" with its id, name, arguments and timings. Workers store the summaries in "chunks",
  * about one per process and second (core/history.h). This file presents them as ordinary jobs in
  * the state "done", so that they can be listed, found and filtered like the others.
+ *
+ * A reader loads a "page" of several chunks at a time, newest first. In the parameters, `queue` is
+ * the client's handle, and `name` is the name of a queue, or NULL for all queues.
  */
 #include "api/admin/history.h"
 
@@ -48,6 +51,7 @@ int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *histor
     if (rc < 0)
         return rc;
     rc = jobq__history_measure(queue->store, jobq__slice_text(name), now_ms, history_out);
+    /* No queue has stored its size limit yet, so report the one that this client has configured. */
     if (history_out->queues == 0)
         history_out->max_bytes = queue->conf->s.history_mb << 20;
     return jobq__count_if_failed(queue, rc);
@@ -55,7 +59,8 @@ int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *histor
 
 /* ---- summaries as jobs ----------------------------------------------------------------------- */
 
-/* Returns false if out of memory. */
+/* Appends a summary to `out` as the record of a done job with a single attempt. `scratch` is a
+ * reusable buffer for encoding that attempt. Returns false if out of memory. */
 static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_slice cursor,
                        jobq__buf *scratch)
 {
@@ -91,7 +96,7 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_sli
            jobq__batch_copy_slice(out, &record->cursor, cursor);
 }
 
-static int describe_summary(const jobq__ended_attempt *job, jobq_info **info_out)
+static int info_from_summary(const jobq__ended_attempt *job, jobq_info **info_out)
 {
     jobq__page *page = jobq__page_new();
     jobq__buf scratch = {0};
@@ -110,7 +115,7 @@ static int describe_summary(const jobq__ended_attempt *job, jobq_info **info_out
 int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job)
 {
     jobq_info *info = NULL;
-    int rc = describe_summary(job, &info);
+    int rc = info_from_summary(job, &info);
 
     if (rc == 0)
         rc = jobq__selection_matches(selection, info, /* store */ NULL);
@@ -120,15 +125,19 @@ int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_at
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
-/* A cursor is "TIME.KEY.LEFT": a chunk, and how many of its oldest summaries are still to come. A
- * deletion can therefore make a listing repeat a job, but never skip one. */
+/* The place in the history at which a listing continues. Its text form, the cursor, is
+ * "AT_MS.KEY.REMAINING". The summaries are counted from the chunk's oldest, so a deletion can make
+ * a listing repeat a job, but never skip one. */
 typedef struct {
-    int64_t at_ms, key, left;
+    int64_t at_ms;     /* the time of a chunk, or FROM_NEWEST */
+    int64_t key;       /* distinguishes the chunks of one millisecond */
+    int64_t remaining; /* how many of that chunk's summaries have not been listed yet */
 } position;
+enum { FROM_NEWEST = -1 };
 
 static int parse_cursor(const char *text, position *out)
 {
-    int64_t *const numbers[] = {&out->at_ms, &out->key, &out->left};
+    int64_t *const numbers[] = {&out->at_ms, &out->key, &out->remaining};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++) {
         const size_t n = strcspn(text, ".");
@@ -143,7 +152,7 @@ static int parse_cursor(const char *text, position *out)
 static jobq_slice format_cursor(position at, char out[CURSOR_SIZE])
 {
     jobq__format(out, CURSOR_SIZE, "%lld.%lld.%lld", (long long)at.at_ms, (long long)at.key,
-                 (long long)at.left);
+                 (long long)at.remaining);
     return jobq__slice_text(out);
 }
 
@@ -160,20 +169,20 @@ static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after
 
     /* An earlier page may have returned this chunk, or its newer part. */
     if (at.at_ms == after.at_ms && at.key >= after.key)
-        wanted = at.key == after.key ? after.left : 0;
+        wanted = at.key == after.key ? after.remaining : 0;
 
     /* A chunk can only be decoded oldest first, so its summaries are collected and reversed. */
-    while (at.left < wanted && jobq__summary_read(&data, &job)) {
+    while (at.remaining < wanted && jobq__summary_read(&data, &job)) {
         job.queue = chunk->queue;
         jobq__buf_add(&jobs, &job, sizeof(job));
-        at.left++;
+        at.remaining++;
     }
     ok = !jobs.failed;
-    while (ok && at.left > 0 && out->count < limit) {
+    while (ok && at.remaining > 0 && out->count < limit) {
         const jobq__ended_attempt *array = (const void *)jobs.p;
 
-        at.left--;
-        ok = add_record(out, &array[at.left], format_cursor(at, cursor), &scratch);
+        at.remaining--;
+        ok = add_record(out, &array[at.remaining], format_cursor(at, cursor), &scratch);
     }
 
     jobq__buf_free(&jobs);
@@ -181,6 +190,7 @@ static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after
     return ok ? 0 : jobq__error_nomem();
 }
 
+/* Reads the next page, and adds each of its chunks to `out`. */
 static int add_page(jobq_queue *queue, jobq__history_reader *reader, position after, size_t limit,
                     jobq_batch *out)
 {
@@ -195,7 +205,7 @@ static int add_page(jobq_queue *queue, jobq__history_reader *reader, position af
 int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
                        jobq_list **list_out)
 {
-    position start = {.at_ms = -1};
+    position start = {.at_ms = FROM_NEWEST};
     jobq__history_reader reader;
     jobq_batch records = {0};
     jobq_slice next = {0};
@@ -206,9 +216,10 @@ int jobq__history_list(jobq_queue *queue, const char *name, const char *after, b
         rc = parse_cursor(after, &start);
     if (rc < 0)
         return rc;
-    reader.before_ms = start.at_ms + 1;
+    reader.before_ms = start.at_ms + 1; /* for FROM_NEWEST this is 0, which means no bound */
     reader.is_short = is_short;
     rc = add_page(queue, &reader, start, SIZE_MAX, &records);
+    /* The next page begins just before this one. No chunk has a higher key, so none is skipped. */
     if (!reader.is_at_end)
         next = format_cursor((position){reader.before_ms - 1, INT64_MAX, 0}, cursor);
     rc = rc < 0 ? rc : jobq__list_from_batch(&records, next, list_out);
@@ -227,7 +238,7 @@ int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit, jobq_li
                                    RECENT_MAX, limit);
     rc = open_reader(queue, name, &reader);
     while (rc == 0 && !reader.is_at_end && records.count < limit)
-        rc = add_page(queue, &reader, (position){.at_ms = -1}, limit, &records);
+        rc = add_page(queue, &reader, (position){.at_ms = FROM_NEWEST}, limit, &records);
     rc = rc < 0 ? rc : jobq__list_from_batch(&records, /* next */ jobq__slice(NULL, 0), list_out);
     jobq__batch_free(&records);
     return rc;
@@ -248,6 +259,8 @@ static void search_page(const jobq__history_reader *reader, jobq_slice id, jobq_
             }
 }
 
+/* Searches the history for a job, newest first. Returns 0, JOBQ_ENOTFOUND, JOBQ_EINCOMPLETE if that
+ * takes longer than `budget_ms` (0 = no limit), or another error code. */
 static int find_summary(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
                         jobq_info **info_out)
 {
@@ -271,11 +284,13 @@ static int find_summary(jobq_queue *queue, const char *name, jobq_slice id, int6
                                  "search the list of jobs for its id",
                                  (int)id.n, (const char *)id.p);
     }
-    rc = rc < 0 ? rc : describe_summary(&found, info_out);
+    rc = rc < 0 ? rc : info_from_summary(&found, info_out);
     jobq__batch_free(&reader.memory);
     return rc;
 }
 
+/* Looks for a job among the stored jobs of all queues, and then in the history of the queue
+ * `name`. */
 static int find_job(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
                     jobq_info **info_out)
 {
@@ -308,8 +323,11 @@ int jobq_queue_find_within(jobq_queue *queue, const char *name, const char *id, 
 
 /* ---- the index ------------------------------------------------------------------------------- */
 
+/* The index is an array of these, sorted by id. With it, scan.c avoids listing a done job twice if
+ * the store has both the job and its summary. */
 typedef struct {
-    jobq_slice id, data; /* the data begins with the summary */
+    jobq_slice id;
+    jobq_slice data; /* a copy of the chunk, from this job's encoded summary to its end */
 } index_item;
 
 static int compare_items(const void *a, const void *b)

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Explains why jobs could not be retried, run or deleted. Drivers cannot look up a job by its
- * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
+ * Explains why some of the jobs that were given by id could not be retried, run or deleted.
+ * jobq_queue_partial_error turns their result codes into one message, such as:
+ *
+ *   no job has the id "a" (and 2 others); job "b" skipped: its unique key is in use by job "c"
+ *
+ * jobq_queue_key_owner finds that job "c", the "owner" of the key. Drivers cannot look up a job by
+ * its unique key, so this takes a bounded scan of the queue.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/array.h>
@@ -20,7 +25,7 @@ enum { PAGE_LIMIT = 1000, MAX_PAGES = 100 };
 typedef struct {
     const jobq_record *job;
     int pages_left;
-    char *owner;
+    char *owner; /* receives the owner's id */
 } key_search;
 
 /* Returns 1, which ends the search, if the owner was found or the page limit is reached. */
@@ -86,6 +91,8 @@ static failure_group group_by_code(const char *const *ids, size_t n, const int *
     return group;
 }
 
+/* Appends the formatted text and the number of further ids to `message`, unless the group is
+ * empty. */
 static void append_clause(char *message, const failure_group *group, const char *fmt, ...)
 {
     size_t n = strlen(message);
@@ -104,6 +111,9 @@ static void append_clause(char *message, const failure_group *group, const char 
                  jobq__plural((int64_t)group->more));
 }
 
+/* JOBQ_ENOTFOUND has several causes, so this looks the id up again. It may be unknown, belong to a
+ * job in another state, or name a flow (a chain, batch or graph), which stands for its dead
+ * jobs. */
 static void explain_not_found(jobq_queue *queue, char *message, const failure_group *group)
 {
     const char *id = group->first;
@@ -125,6 +135,8 @@ static void explain_not_found(jobq_queue *queue, char *message, const failure_gr
     jobq_info_free(job);
 }
 
+/* A job is not deleted while it has "pending undos": functions that may still have to compensate
+ * the steps that it has run. For the id of a flow, the message names one such job. */
 static void explain_pending_undos(jobq_queue *queue, char *message, const failure_group *group)
 {
     const char *id = group->first;
@@ -143,31 +155,33 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
     const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
     const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
-    const failure_group refused = group_by_code(ids, n, results, JOBQ_EINVAL);
-    const failure_group kept = group_by_code(ids, n, results, JOBQ_EINCOMPLETE);
+    const failure_group would_not_run = group_by_code(ids, n, results, JOBQ_EINVAL);
+    const failure_group with_undos = group_by_code(ids, n, results, JOBQ_EINCOMPLETE);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
-    explain_pending_undos(queue, message, &kept);
-    if (refused.first) {
+    explain_pending_undos(queue, message, &with_undos);
+    if (would_not_run.first) {
         char reason[JOBQ_SKIP_REASON_SIZE];
 
-        jobq__retry_explain(queue, refused.first, reason);
-        append_clause(message, &refused, "%s", reason);
+        jobq__retry_explain(queue, would_not_run.first, reason);
+        append_clause(message, &would_not_run, "%s", reason);
     }
     if (conflicts.first &&
         jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';
     if (unknown.first)
         explain_not_found(queue, message, &unknown);
-    jobq__error_clear();
+    jobq__error_clear(); /* the lookups above may have failed */
     append_clause(message, &expired, "job \"%s\" skipped: its retention (keep_dead) has expired",
                   expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
                   conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
-    if (kept.first)
+
+    /* The error is JOBQ_EEXISTS only if unique keys were the only cause. */
+    if (with_undos.first)
         return jobq__error_set(JOBQ_EINCOMPLETE, "%s", message);
-    if (refused.first || unknown.first || expired.first)
-        return jobq__error_set(refused.first ? JOBQ_EINVAL : JOBQ_ENOTFOUND, "%s", message);
+    if (would_not_run.first || unknown.first || expired.first)
+        return jobq__error_set(would_not_run.first ? JOBQ_EINVAL : JOBQ_ENOTFOUND, "%s", message);
     return conflicts.first
                ? jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", message)
                : 0;

@@ -4,6 +4,12 @@
  *
  * A jobq__page owns the memory of the records that one store call has returned. It is reference
  * counted, so that a jobq_info can outlive its list.
+ *
+ * Two sections serve a dead job's `failed` callback: one loads the job, and the other serializes it
+ * for the worker process that runs the callback.
+ *
+ * A push that an application has committed in its own transaction may be "deferred": recorded, but
+ * not yet stored as a job. jobq__deferred_apply stores such jobs, so that a lookup sees them.
  */
 #include "api/admin/list.h"
 
@@ -23,7 +29,7 @@ struct jobq_list {
     jobq__page *page;
     jobq_info **infos;
     size_t count;
-    const char *next;
+    const char *next; /* the cursor of the next page, or NULL */
 };
 
 /* ---- finding --------------------------------------------------------------------------------- */
@@ -42,6 +48,7 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     if (!page)
         return JOBQ_ENOMEM;
 
+    /* A caller that names the queue knows that the job has been stored, so it is not deferred. */
     rc = queue_name.p ? 0 : jobq__deferred_apply(queue->store, queue_name);
     rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &page->batch);
     record = page->batch.first;
@@ -122,8 +129,8 @@ static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq_
 }
 
 /* Reconstructs the record of a deleted job from its failure hook. */
-static jobq_record *make_record(jobq__page *page, const jobq_record *hook,
-                                const jobq__dead_job *dead_job)
+static jobq_record *reconstruct_record(jobq__page *page, const jobq_record *hook,
+                                       const jobq__dead_job *dead_job)
 {
     jobq_record *record = jobq_batch_add(&page->batch);
     const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
@@ -138,6 +145,8 @@ static jobq_record *make_record(jobq__page *page, const jobq_record *hook,
     return record->name.p && record->queue.p ? record : NULL;
 }
 
+/* Puts the record of the hook's job into `page`, in the state "dead". Sets *deleted if the store no
+ * longer has that job. */
 static int load_dead_job(jobq_queue *queue, jobq__page *page, const jobq_record *hook,
                          bool *deleted)
 {
@@ -163,7 +172,7 @@ static int load_dead_job(jobq_queue *queue, jobq__page *page, const jobq_record 
         return 0;
     *deleted = !record;
     if (!record)
-        record = make_record(page, hook, &dead_job);
+        record = reconstruct_record(page, hook, &dead_job);
     return record ? restore_dead_state(page, record, &dead_job) : jobq__error_nomem();
 }
 
@@ -186,8 +195,9 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 
 /* ---- passing a job to another process -------------------------------------------------------- */
 
-/* A packed job is this struct, the slices of its history, and then the bytes of all slices. The
- * pointers in it only tell whether a slice is absent. */
+/* A packed job has three parts: this struct, the array `record.history`, and the bytes of each
+ * slice in the order of slice_at. The copied pointers are not valid in the receiving process, which
+ * only tests whether they are NULL. */
 typedef struct {
     jobq_record record;
     bool deleted;
@@ -224,6 +234,8 @@ jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena)
     return packed;
 }
 
+/* Points the record's slices to copies of their contents. `bytes` is what follows the packed_job.
+ * Returns false if out of memory. */
 static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *bytes)
 {
     const size_t history_size = record->history_count * sizeof(jobq_slice);
@@ -333,6 +345,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
     if (params->limit < 1 || params->limit > 1000)
         return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
                                    (long long)params->limit);
+    /* Apply deferred pushes once, before the first page. They add no dead jobs. */
     if (params->state != JOBQ_DEAD && !params->after.p)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, params->queue));
     rc = rc < 0 ? rc : jobq__list_read(queue, params, &list);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and lists jobs, for other parts of the library.
+ * Finds and lists jobs, for other parts of the library. `queue` is the client's handle, and a slice
+ * is "absent" if its pointer is NULL. Functions that return an int return 0 or an error code,
+ * unless stated otherwise.
  */
 #ifndef JOBQ_API_ADMIN_LIST_H
 #define JOBQ_API_ADMIN_LIST_H
@@ -25,17 +27,19 @@ jobq_info *jobq__info_unpack(jobq_slice packed);
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
 
-/* Reads a listed job again; see JOBQ_LARGE_BYTES for `omits_large`. *info_out becomes NULL if the
- * job has left its state. */
+/* Reads a listed job again. `omits_large` leaves out a payload or result above JOBQ_LARGE_BYTES.
+ * *info_out becomes NULL if the job is gone or now has another state. */
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out);
 
 /* Makes a list of the records in `batch`, whose memory it takes over even if it fails. `next` is
  * the cursor of the next page, or absent. */
 int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out);
-/* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
+/* Loads one page of 1 to 1000 jobs for display. It includes the pushes that applications have
+ * committed in their own transactions but that are not stored as jobs yet, and finds out what each
+ * blocked job waits for. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
-/* The same, but neither applies deferred pushes nor finds out what blocked jobs wait for. */
+/* Reads one page just as the store has it, without those two additions. */
 int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that
  * value, 0 after the last page, or the store's error. */

@@ -11,6 +11,10 @@
  * A pass can miss a job that changes its state, and cannot move one that a worker has prefetched (a
  * "held" job). Passes are therefore repeated until several have found nothing, or held jobs have
  * been awaited for MAX_WAIT_MS. Only the last pass over a queue reports the jobs that it skips.
+ *
+ * A job's "group" is the key, such as a customer, by which limits apply to it. The jobs of an
+ * ordered group run one after another. The "action" is the operator's request. If it has a time
+ * budget, a call may stop early and return a cursor for the next call.
  */
 #include "api/admin/move.h"
 
@@ -40,11 +44,14 @@ static const char held_text[] =
 
 typedef struct {
     const char *id, *queue;
-    const char *group;   /* "" if it has none or is dead */
-    const char *refusal; /* why it stays, or NULL */
-    int64_t available_at_ms, sequence, fence;
+    const char *group;       /* "" if it has none or is dead */
+    const char *refusal;     /* why it stays, or NULL */
+    int64_t available_at_ms; /* its due time in the target queue */
+    int64_t sequence;        /* orders the pushes of one millisecond */
+    int64_t fence; /* its delivery count, by which the store can tell that it has run since */
     size_t number; /* the order of collection */
-    bool is_dead, is_cancelled, has_unique_key, is_grouped;
+    bool is_dead, is_cancelled, has_unique_key;
+    bool is_grouped; /* the store keeps it in a group, even if `group` is "" */
 } candidate;
 
 typedef struct {
@@ -53,11 +60,11 @@ typedef struct {
     jobq__buf candidates; /* an array */
     size_t count;
     jobq__arena strings;
-    jobq_workers *workers;
+    jobq_workers *workers;       /* read when first needed */
     bool sees_whole_groups;      /* the pass reads all unfinished jobs of the groups */
     jobq__id_set partial_groups; /* those that have a job which must stay */
     int64_t room;                /* how many more jobs the target's capacity allows */
-    int64_t moved, held;
+    int64_t moved, held;         /* numbers of jobs */
 } move_pass;
 
 int jobq__move_check_target(const char *target, const char *source)
@@ -80,7 +87,7 @@ static candidate *candidates_of(const move_pass *pass)
 /* Returns the due time that keeps the job's place in the target. A job that a limit has let through
  * ("admitted"), or that was put at the front, loses that status in the move. The time of its push
  * keeps it ahead of the jobs that were behind it. */
-static int64_t position_time(const jobq_record *job)
+static int64_t due_time_in_target(const jobq_record *job)
 {
     const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
 
@@ -95,7 +102,7 @@ static int add_candidate(move_pass *pass, const jobq_info *info)
     candidate item = {.id = jobq__arena_copy(&pass->strings, job->id.p, job->id.n),
                       .queue = jobq__arena_copy(&pass->strings, job->queue.p, job->queue.n),
                       .group = jobq__arena_copy(&pass->strings, group.p, group.n),
-                      .available_at_ms = position_time(job),
+                      .available_at_ms = due_time_in_target(job),
                       .sequence = job->sequence,
                       .fence = job->fence,
                       .number = pass->count++,
@@ -124,7 +131,7 @@ static int compare_groups(const void *left, const void *right)
     return order ? order : strcmp(a->group, b->group);
 }
 
-static int compare_positions(const void *left, const void *right)
+static int compare_run_order(const void *left, const void *right)
 {
     const candidate *a = left, *b = right;
 
@@ -148,8 +155,8 @@ static void remove_duplicates(move_pass *pass)
     pass->count = count;
 }
 
-/* Checks the first `count` jobs, which are those of one group. */
-static int check_group(move_pass *pass, candidate *jobs, size_t count)
+/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move. */
+static int refuse_group_if_unmovable(move_pass *pass, candidate *jobs, size_t count)
 {
     const jobq_slice group = jobq__slice_text(jobs->group);
     bool is_whole = pass->sees_whole_groups && !jobq__id_set_has(&pass->partial_groups, group);
@@ -166,7 +173,7 @@ static int check_group(move_pass *pass, candidate *jobs, size_t count)
     return rc;
 }
 
-static int check_groups(move_pass *pass)
+static int refuse_unmovable_groups(move_pass *pass)
 {
     candidate *jobs = candidates_of(pass);
     int rc = 0;
@@ -176,23 +183,24 @@ static int check_groups(move_pass *pass)
         while (end < pass->count && compare_groups(&jobs[first], &jobs[end]) == 0)
             end++;
         if (*jobs[first].group)
-            rc = check_group(pass, jobs + first, end - first);
+            rc = refuse_group_if_unmovable(pass, jobs + first, end - first);
     }
     return rc;
 }
 
-static void skip(jobq__action_run *run, const char *id, const char *reason)
+static void report_skipped(jobq__action_run *run, const char *id, const char *reason)
 {
     jobq__action_skip(run, "cannot move job \"%.200s\": %s", id, reason);
 }
 
+/* Frees the pass. With `reports_refusals`, it first reports the refused jobs as skipped. */
 static void end_pass(move_pass *pass, bool reports_refusals)
 {
     const candidate *jobs = candidates_of(pass);
 
     for (size_t i = 0; reports_refusals && i < pass->count; i++)
         if (jobs[i].refusal)
-            skip(pass->run, jobs[i].id, jobs[i].refusal);
+            report_skipped(pass->run, jobs[i].id, jobs[i].refusal);
     jobq__buf_free(&pass->candidates);
     jobq__arena_free(&pass->strings);
     jobq__id_set_free(&pass->partial_groups);
@@ -201,6 +209,8 @@ static void end_pass(move_pass *pass, bool reports_refusals)
 
 /* ---- moving ---------------------------------------------------------------------------------- */
 
+/* Turns the store's result for one job into a refusal, or NULL if the job has moved. JOBQ_ENOTFOUND
+ * means that it is no longer waiting, so it is assumed to be held. */
 static const char *explain_result(int result)
 {
     if (result == JOBQ_EEXISTS)
@@ -212,7 +222,9 @@ static const char *explain_result(int result)
     return result < 0 ? held_text : NULL;
 }
 
-/* Takes jobs from *next on, until one needs another store call. Returns their number. */
+/* Fills `batch` with the candidates for one store call, starting at the index *next, which it
+ * advances. They share their source queue, and are all dead or all waiting. Jobs for which the
+ * target has no room are refused. Returns the size of the batch. */
 static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH])
 {
     size_t n = 0;
@@ -234,6 +246,7 @@ static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH])
     return n;
 }
 
+/* Moves the jobs in one store call, and updates their refusals and the pass's counters. */
 static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
 {
     const int64_t moved_before = pass->moved;
@@ -249,7 +262,8 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
                                 .fences = fences,
                                 .available_at_ms = times,
                                 .results = results};
-    /* A dry run asks only whether the store can move jobs, and whether their keys are free. */
+    /* A dry run calls the store only for its first batch, to learn whether the store supports
+     * moves, and for batches with unique keys, which may be in use in the target. */
     bool needs_store = !change.dry_run || pass->moved == 0;
 
     for (size_t i = 0; i < n; i++) {
@@ -266,7 +280,7 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
     }
 
     for (size_t i = 0; i < n; i++) {
-        /* Otherwise a dry run would report the jobs that workers have just taken. */
+        /* A dry run does not report a job that a worker has just taken. */
         if (results[i] != JOBQ_ENOTFOUND || !change.dry_run)
             batch[i]->refusal = explain_result(results[i]);
         if (results[i] == JOBQ_ENOTFOUND)
@@ -282,7 +296,7 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
 
 /* Deletes the state of the groups whose jobs have all left. A worker would do that, but the source
  * queue may have none. */
-static void update_sources(const move_pass *pass)
+static void drop_empty_source_groups(const move_pass *pass)
 {
     const candidate *jobs = candidates_of(pass);
     const char *updated = "";
@@ -301,17 +315,20 @@ static int move_candidates(move_pass *pass)
 {
     const jobq_action *action = pass->run->action;
     const bool may_stop = !action->dry_run && !action->ids;
-    int64_t earliest_end_ms;
+    int64_t now_ms, earliest_end_ms;
     int rc;
 
     if (pass->count == 0)
         return 0;
     remove_duplicates(pass);
-    rc = check_groups(pass);
+    rc = refuse_unmovable_groups(pass);
     rc = rc < 0 ? rc : jobq__capacity_room(pass->store, jobq__slice_text(action->to), &pass->room);
-    pass->room -= action->dry_run ? action->affected : 0;
-    qsort(pass->candidates.p, pass->count, sizeof(candidate), compare_positions);
-    earliest_end_ms = 2 * jobq__clock_mono_ms() - pass->run->started_ms;
+    if (action->dry_run) /* the jobs that it has counted so far would have used up room */
+        pass->room -= action->affected;
+    qsort(pass->candidates.p, pass->count, sizeof(candidate), compare_run_order);
+
+    now_ms = jobq__clock_mono_ms();
+    earliest_end_ms = now_ms + (now_ms - pass->run->started_ms);
     for (size_t next = 0; next < pass->count && rc == 0;) {
         candidate *batch[BATCH];
         const size_t n = fill_batch(pass, &next, batch);
@@ -329,7 +346,7 @@ static int apply_pass(move_pass *pass)
     const int rc = move_candidates(pass);
 
     if (rc == 0 && !pass->run->action->dry_run)
-        update_sources(pass);
+        drop_empty_source_groups(pass);
     return rc;
 }
 
@@ -342,14 +359,14 @@ static int add_by_id(move_pass *pass, const char *id)
     int rc = jobq__info_find(run->queue, jobq__slice(NULL, 0), id, strlen(id), &job);
 
     if (rc == JOBQ_ENOTFOUND)
-        skip(run, id, "no waiting or dead job has this id");
+        report_skipped(run, id, "no waiting or dead job has this id");
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     if (!(run->selection.states & JOBQ_STATE_BIT(job->record->state)))
         jobq__action_skip(run, "cannot move job \"%s\": it is %s", id,
                           jobq_state_name((jobq_state)job->record->state));
     else if (strcmp(job->record->queue.p, run->action->to) == 0)
-        skip(run, id, "it is in the target queue already");
+        report_skipped(run, id, "it is in the target queue already");
     else
         rc = add_candidate(pass, job);
     jobq_info_free(job);
@@ -373,29 +390,35 @@ int jobq__move_ids(jobq__action_run *run)
 
 /* Where the next call continues if the action's time budget runs out. */
 typedef struct {
-    int64_t empty_passes, waited_ms;
-    char queue[JOBQ_SCAN_CURSOR_SIZE];
+    int64_t empty_passes;              /* in a row */
+    int64_t waited_ms;                 /* for held jobs */
+    char queue[JOBQ_SCAN_CURSOR_SIZE]; /* the current source; they are visited in name order */
 } progress;
 
-/* Applies the filter, and notes the groups of the jobs that must stay. */
+/* Applies the filter, and returns 1 for a match, 0 or an error code. It also notes the groups that
+ * cannot move as a whole, because a job is in progress or does not match. Jobs that were pushed
+ * after the action began need not match. */
 static int select_job(void *context, const jobq_info *info)
 {
     move_pass *pass = context;
     const jobq_record *job = info->record;
     const int matches = jobq__selection_matches(&pass->run->selection, info, pass->store);
-    const bool has_begun_turn =
+    /* JOBQ_ADMISSION_ORDERED marks a job that holds up its ordered group while it awaits a
+     * retry. */
+    const bool is_in_progress =
         job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
-    const bool is_left = !matches && job->enqueued_at_ms <= pass->run->selection.until_ms;
+    const bool stays_behind = !matches && job->enqueued_at_ms <= pass->run->selection.until_ms;
 
-    if (info->group.p && (has_begun_turn || is_left) &&
+    if (info->group.p && (is_in_progress || stays_behind) &&
         jobq__id_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
 }
 
-/* A reserved job that has not started may be back by the time that it is moved. A worker that runs
- * more jobs than it can report is assumed to run this one. */
-static int visit_job(void *context, const jobq_info *job)
+/* Makes a matching job a candidate, unless it is running. A job that is only prefetched is
+ * included, because its worker may return it in time. A worker reports at most
+ * JOBQ_MAX_RUNNING_JOBS, so if its list is full, the job is assumed to be running. */
+static int add_unless_running(void *context, const jobq_info *job)
 {
     move_pass *pass = context;
     const jobq_worker_info *worker;
@@ -421,17 +444,20 @@ static int collect_matches(move_pass *pass, const char *queue)
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
     pass->sees_whole_groups = selection.states == JOBQ__ANY_WAITING;
+    /* A prefetched job is still waiting to run, but the store lists it as reserved. */
     if (selection.states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         selection.states |= JOBQ__ONLY_RESERVED;
     selection.filter.queue = queue;
     selection.needs_only_ids = true;
     selection.selects = select_job;
     selection.context = pass;
-    return jobq__action_scan(pass->run, &selection, /* has_budget */ false, cursor, visit_job,
-                             pass);
+    return jobq__action_scan(pass->run, &selection, /* has_budget */ false, cursor,
+                             add_unless_running, pass);
 }
 
-static bool needs_another_pass(const move_pass *pass, progress *at, int64_t started_ms)
+/* Updates `at` after a pass, and returns whether another must follow. If only held jobs remain, it
+ * sleeps for POLL_MS first. */
+static bool prepare_next_pass(const move_pass *pass, progress *at, int64_t started_ms)
 {
     if (pass->run->action->dry_run)
         return false;
@@ -450,7 +476,8 @@ static bool needs_another_pass(const move_pass *pass, progress *at, int64_t star
     return true;
 }
 
-/* Sets *is_unfinished_out if the time budget has run out before the last pass. */
+/* Runs the passes over at->queue. Sets *is_unfinished_out if the time budget has run out before the
+ * last one. */
 static int move_from_queue(jobq__action_run *run, progress *at, bool *is_unfinished_out)
 {
     bool repeats;
@@ -462,7 +489,7 @@ static int move_from_queue(jobq__action_run *run, progress *at, bool *is_unfinis
 
         rc = collect_matches(&pass, at->queue);
         rc = rc < 0 ? rc : apply_pass(&pass);
-        repeats = rc >= 0 && needs_another_pass(&pass, at, started_ms);
+        repeats = rc >= 0 && prepare_next_pass(&pass, at, started_ms);
         end_pass(&pass, /* reports_refusals */ rc >= 0 && !repeats);
     } while (repeats && !jobq__action_is_out_of_time(run));
 
@@ -492,6 +519,7 @@ int jobq__move_matches(jobq__action_run *run)
         if (strcmp(queues.names[i], at.queue) < 0 || !is_source(run, queues.names[i]))
             continue;
         jobq__format(at.queue, sizeof(at.queue), "%s", queues.names[i]);
+        /* Each call works on at least one queue, so that it always makes progress. */
         if (has_begun && jobq__action_is_out_of_time(run))
             is_unfinished = true;
         else

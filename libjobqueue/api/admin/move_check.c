@@ -9,7 +9,9 @@
 #include "orchestration/limits/rules.h"
 #include "orchestration/steps/record.h"
 
-static bool is_call(jobq_kv attachment)
+/* Whether an attachment (a key-value pair stored with a job) describes a step in which the job has
+ * started child jobs. That includes a step that a retry has discarded. */
+static bool is_step_with_children(jobq_kv attachment)
 {
     jobq__stored_step step;
 
@@ -24,11 +26,11 @@ int jobq__move_check_job(jobq__store *store, const jobq_record *job, const char 
     jobq_attachments all = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
     const int rc = job->has_attachments ? jobq__store_attachments(store, &all) : 0;
 
-    if (job->journaled)
+    if (job->journaled) /* its end is reported to a flow or parent through its queue */
         *refusal_out = "it belongs to a flow or a parent job, which expects it in its queue; run "
                        "it there, or cancel it";
     for (size_t i = 0; rc == 0 && i < all.item_count; i++)
-        if (is_call(all.items[i]))
+        if (is_step_with_children(all.items[i]))
             *refusal_out =
                 "it has child jobs, which report to its queue; run it there, or cancel it";
     jobq__batch_free(&batch);
@@ -39,6 +41,7 @@ typedef struct {
     bool is_ordered, is_paused;
 } group_rules;
 
+/* Finds out whether the limits of `queue` make the group run in order, and whether it is paused. */
 static int read_rules(jobq__store *store, const char *queue, jobq_slice group, group_rules *out)
 {
     jobq__shared_rules shared;
@@ -56,7 +59,7 @@ static int read_rules(jobq__store *store, const char *queue, jobq_slice group, g
     return rc;
 }
 
-/* Returns 1, 0 or an error code. */
+/* Returns 1 if the queue is paused, 0 if not, or an error code. */
 static int is_queue_paused(jobq__store *store, const char *queue)
 {
     jobq_batch batch = {0};
@@ -70,7 +73,9 @@ static int is_queue_paused(jobq__store *store, const char *queue)
     return rc;
 }
 
-/* Two queues would run the jobs of an ordered group at the same time. */
+/* The jobs of an ordered group run one after another, but each queue enforces that separately. Such
+ * a group may therefore move only as a whole, while it is paused in the source, and to a queue in
+ * which it is ordered too. */
 int jobq__move_check_group(jobq__store *store, const char *source, const char *target,
                            jobq_slice group, bool is_whole, const char **refusal_out)
 {

@@ -27,6 +27,7 @@ static int delete_hook_job(jobq__store *store, jobq_slice id)
  * `buffer`. */
 static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice queue, size_t limit)
 {
+    /* Truncate a name that is too long for `buffer`. */
     queue.n = queue.n < JOBQ__QUEUE_SIZE ? queue.n : JOBQ__QUEUE_SIZE - 1;
     return (jobq_list_params){
         .queue = jobq__failure_hook_queue(buffer, queue), .state = JOBQ_READY, .limit = limit};
@@ -49,7 +50,8 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
     jobq__error_clear();
 }
 
-/* A failure-hook job contains the error message, which should not outlive a deleted job. */
+/* Deletes the page's "orphans": the failure-hook jobs whose dead job no longer exists. They contain
+ * its error message, which should not outlive it. */
 static int delete_orphans_of_page(void *store, const jobq_batch *page)
 {
     int rc = 0;
@@ -74,7 +76,7 @@ static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
                                 delete_orphans_of_page, store);
 }
 
-/* `name` NULL means all queues. */
+/* Deletes the orphans of the queue `name`, or of all queues if that is NULL. */
 static int prune_hook_jobs(jobq__store *store, const char *name)
 {
     jobq_batch queues = {0};
@@ -89,7 +91,8 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
     return rc;
 }
 
-/* Runs the store's maintenance, but leaves it to consumers to requeue the jobs of dead workers. */
+/* Deletes the expired jobs and flows (chains, batches and graphs). The store's maintenance could
+ * also requeue the jobs of dead workers, but that is left to other workers. */
 static int purge_expired(jobq_queue *queue)
 {
     jobq_maintenance maintenance;
@@ -102,6 +105,7 @@ static int purge_expired(jobq_queue *queue)
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 
+/* `deletion`, unless NULL, is an action that also deletes the jobs that match `filter`. */
 int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion)
 {
     const bool dry_run = deletion && deletion->dry_run;
@@ -111,6 +115,8 @@ int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     rc = dry_run ? 0 : purge_expired(queue);
     if (rc == 0 && deletion)
         rc = jobq_queue_apply(queue, filter, deletion);
+    /* JOBQ_EINCOMPLETE means that the deletion has skipped some jobs. The hooks of the others must
+     * still be deleted, and jobq__action_result then reports that error again. */
     if ((rc < 0 && rc != JOBQ_EINCOMPLETE) || dry_run)
         return rc;
     rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));

@@ -1,24 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running.
+ * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running. The
+ * work has up to four phases:
  *
- * A "pass" is one scan of the selected states, one after another. It misses a job that moves to a
- * place that it has already read. The passes are therefore repeated until they find nothing. Jobs
- * that were pushed later do not match, so the set only shrinks.
+ * 1. PHASE_PASSES. A "pass" scans the selected states once, and changes the matching jobs in
+ *    batches. It misses a job that moves to a place that it has already read, so passes repeat
+ *    until they find nothing. Jobs that were pushed later do not match, so the set only shrinks.
+ * 2. PHASE_LATE_MEMBERS. A chain or graph enqueues its members only as it runs. Matching members
+ *    that are not enqueued yet are reported as skipped. If nothing was skipped, further passes find
+ *    the members that were enqueued just before that check.
+ * 3. PHASE_DONE_JOBS. Done jobs do not move, so one scan deletes them.
+ * 4. PHASE_SUMMARIES deletes the matching "summaries", the entries in the history of done jobs.
  *
- * A reserved job is not necessarily running: its worker may have prefetched it, or may be about to
- * block it. Such a job is "held". The passes continue until it has returned, has ended, or is
- * reported as running by its worker, which takes up to two seconds.
+ * When a call has used up its time budget, it saves its progress in a cursor for the next call.
  *
- * A chain or graph enqueues its members as it runs, and they count as pushed with it. After the
- * passes, the action reports those that are not enqueued yet (future_members.h). If there are none,
- * further passes find those that were enqueued in between.
+ * Some jobs cannot be changed at once:
  *
- * Done jobs do not move, so one scan after the last pass deletes them. Their "summaries" (the
- * entries in the history of finished jobs) are deleted too.
- *
- * When a call has used up its time or scan limit (its "budget"), it saves its progress in a cursor,
- * from which the next call continues.
+ * - A "held" job is reserved but not running, for example because a worker has prefetched it. The
+ *   passes continue until it has returned, has ended, or is reported as running by its worker,
+ *   which takes up to two seconds.
+ * - A running job cannot be deleted. Cancelling it stores a request, which is soft (the handler is
+ *   asked to stop) or hard (it is forced to).
+ * - A job with "pending undos" has run steps that may need to be compensated, as in a saga. It is
+ *   not deleted, and cancelling it makes a worker run the undos. Steps are stored as a job's
+ *   "attachments", so a job without attachments has neither undos nor child jobs.
  */
 #include "api/admin/remove.h"
 
@@ -59,13 +64,14 @@ enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS, PHASE_SUMMARIES };
 
 /* The matching jobs of the current pass. */
 typedef struct {
-    int64_t changed;
+    int64_t changed;    /* cancelled or deleted */
     int64_t held;       /* also those that were listed as waiting, but locked or reserved by then */
-    int64_t awaited;    /* held, but no failure if they stay so (see visit_reserved) */
+    int64_t awaited;    /* waited for like held jobs, but not reported as skipped if they stay */
     int64_t running;    /* selected, but not changed because they are running */
     int64_t with_undos; /* not deleted because they have pending undos */
 } pass_counts;
 
+/* The jobs that the next store call will cancel or delete. */
 typedef struct {
     const char *ids[JOBQ__ACTION_BATCH];
     jobq_cancel_params cancellations[JOBQ__ACTION_BATCH];
@@ -77,7 +83,8 @@ typedef struct {
 
 typedef struct {
     jobq__action_run *run;
-    bool cancels, selects_reserved;
+    bool cancels;          /* false: it deletes */
+    bool selects_reserved; /* the filter includes the state "reserved" */
     job_batch batch;
     jobq_workers *workers; /* read once per pass, when first needed */
     char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE]; /* examples from this pass, or "" */
@@ -87,17 +94,20 @@ typedef struct {
     /* The deleted done jobs whose summaries remain, as an array of strings. */
     jobq__buf done_ids;
     jobq__arena done_arena;
-    int64_t summaries_before_ms; /* see delete_summaries */
+    int64_t summaries_before_ms; /* where delete_summaries continues; 0 at the start and the end */
 
-    /* The action's cursor: */
-    int64_t phase, passes, empty_passes, empty_ms, waited_ms;
+    /* These and summaries_before_ms are saved between calls: */
+    int64_t phase, passes;
+    int64_t empty_passes, empty_ms; /* the latest passes that found nothing, and their duration */
+    int64_t waited_ms;              /* for held jobs */
     pass_counts found;
-    char cursor[JOBQ_SCAN_CURSOR_SIZE];
+    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* within the current scan, or "" */
 } removal_state;
 
 /* ---- batches --------------------------------------------------------------------------------- */
 
-/* The queues may have no worker to tell the flows, or to cancel the child jobs. */
+/* Passes the cancellations on to the flows (chains, batches and graphs) and child jobs of these
+ * queues, and empties the list. A worker would do that, but the queues may have none. */
 static void catch_up_flows(jobq__store *store, jobq__buf *queues)
 {
     for (const char *line = jobq__buf_text(queues); *line; line = strchr(line, '\n') + 1)
@@ -117,8 +127,10 @@ static int64_t cancel_batch(removal_state *removal)
         return jobq__count_if_failed(removal->run->queue, rc);
     for (size_t i = 0; i < b->count; i++) {
         const int result = b->cancellations[i].result;
+        const bool is_locked_or_changed = result == JOBQ_ENOTFOUND;
+        const bool is_reserved = result == JOBQ_EEXISTS;
 
-        if (result == JOBQ_ENOTFOUND || (result == JOBQ_EEXISTS && !removal->selects_reserved))
+        if (is_locked_or_changed || (is_reserved && !removal->selects_reserved))
             removal->found.held++;
         else if (!b->was_requested[i]) /* otherwise it was counted with the request */
             affected++;
@@ -159,7 +171,8 @@ static int64_t delete_batch(removal_state *removal)
                        states & removal->run->selection.states);
 }
 
-static int flush(removal_state *removal)
+/* Cancels or deletes the jobs in the batch, counts them and empties it. A dry run only counts. */
+static int flush_batch(removal_state *removal)
 {
     int64_t affected = (int64_t)removal->batch.count;
 
@@ -175,27 +188,31 @@ static int flush(removal_state *removal)
     return jobq__action_count(removal->run, affected);
 }
 
+/* Whether this action would ask the job to stop, but it already has a request at least as
+ * strong. */
 static bool has_cancel_request(const removal_state *removal, const jobq_record *job)
 {
     return removal->cancels && removal->selects_reserved &&
            job->cancel >= (removal->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
 }
 
-/* The calls of a parent are withdrawn first, so that a child job in the same batch counts as
- * cancelled with its parent (rule S12). A parent that starts in between reopens them. */
-static int prepare_cancellation(removal_state *removal, const jobq_record *job)
+/* Fills in the batch's next cancellation, and cancels the job's child jobs at once. They go first
+ * so that a child in the same batch counts as cancelled with its parent. If the parent starts
+ * before it is cancelled itself, it revives them. */
+static int cancel_children_and_prepare(removal_state *removal, const jobq_record *job)
 {
     const jobq_queue *queue = removal->run->queue;
-    const jobq__cancelled_job summary = jobq__cancelled_job_of(job);
+    const jobq__cancelled_job cancelled = jobq__cancelled_job_of(job);
     const bool hard = removal->run->action->hard;
     const bool has_children =
-        job->has_attachments && jobq__calls_withdraw(queue->store, &summary, job->id, hard);
+        job->has_attachments && jobq__calls_withdraw(queue->store, &cancelled, job->id, hard);
+    const bool is_in_flow = job->journaled;
     job_batch *b = &removal->batch;
 
-    if ((has_children || job->journaled) &&
+    if ((has_children || is_in_flow) &&
         !jobq__lines_contain(jobq__slice(b->flow_queues.p, b->flow_queues.n), job->queue.p,
                              job->queue.n))
-        jobq__buf_addf(&b->flow_queues, "%s\n", summary.queue);
+        jobq__buf_addf(&b->flow_queues, "%s\n", cancelled.queue);
     b->was_requested[b->count] = has_cancel_request(removal, job);
     b->cancellations[b->count] = (jobq_cancel_params){
         .hard = hard, .skip_locked = true, .only_waiting = !removal->selects_reserved};
@@ -203,44 +220,50 @@ static int prepare_cancellation(removal_state *removal, const jobq_record *job)
                                 &b->cancellations[b->count]);
 }
 
-/* Returns 1 if the job has pending undos, and so is not cancelled with its batch. Otherwise returns
- * 0 or an error code. */
+/* If the job has pending undos, asks a worker to run them and returns 1. Returns 0 if it has none
+ * and must be cancelled with the batch, or an error code. */
 static int cancel_by_undoing(removal_state *removal, const jobq_record *job)
 {
     int rc = jobq__cancel_by_undoing(removal->run->queue->store, job, removal->run->action->hard,
                                      /* no_wait */ true);
 
-    if (rc == JOBQ_EBUSY) {
+    if (rc == JOBQ_EBUSY) { /* a transaction has locked the job; the next pass tries again */
         jobq__error_clear();
         removal->found.held++;
         return 1;
     }
+    if (rc < 0)
+        return jobq__count_if_failed(removal->run->queue, rc);
     if (rc != JOBQ__UNDO_REQUESTED)
-        return rc < 0 ? jobq__count_if_failed(removal->run->queue, rc)
-                      : rc == JOBQ__UNDO_IN_PROGRESS;
+        return rc == JOBQ__UNDO_IN_PROGRESS;
+
     catch_up_flows(removal->run->queue->store, &removal->batch.flow_queues);
     removal->found.changed++;
     rc = jobq__action_count(removal->run, 1);
     return rc < 0 ? rc : 1;
 }
 
-/* Returns 0 if the job is to be added to the batch, 1 if not, or an error code. */
+/* Does the part of a cancellation that cannot be batched. Returns 0 if the job must now be added to
+ * the batch, 1 if it is cancelled through its undos instead, or an error code. */
 static int begin_cancellation(removal_state *removal, const jobq_record *job)
 {
     const job_batch *b = &removal->batch;
     int rc = 0;
 
-    /* The cancellations of one call share their conditions. */
+    /* A batch cannot mix jobs with and without attachments, because `skip_with_attachments`, which
+     * is set for the latter, must be the same throughout a store call. */
     if (b->count > 0 && b->cancellations->skip_with_attachments == job->has_attachments)
-        rc = flush(removal);
-    rc = rc < 0 ? rc : prepare_cancellation(removal, job);
+        rc = flush_batch(removal);
+    rc = rc < 0 ? rc : cancel_children_and_prepare(removal, job);
     return rc < 0 ? rc : cancel_by_undoing(removal, job);
 }
 
+/* Adds a job to the batch, and flushes the batch if it is full or the job cannot wait. */
 static int add_to_batch(removal_state *removal, const jobq_record *job)
 {
     const bool cancels = removal->cancels && !removal->run->action->dry_run;
-    /* The job could begin a step with an undo while the batch fills. */
+    /* A job with steps that may run at any moment is cancelled at once. Otherwise it could gain an
+     * undo while the batch fills. */
     const bool is_urgent = cancels && job->has_attachments && job->state != JOBQ_DELAYED;
     job_batch *b = &removal->batch;
     int rc;
@@ -260,11 +283,12 @@ static int add_to_batch(removal_state *removal, const jobq_record *job)
     b->count++;
 
     if (is_urgent || b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES)
-        return flush(removal);
+        return flush_batch(removal);
     return 0;
 }
 
-/* Returns 1 if the budget has ended the scan, 0 or an error code. */
+/* Calls `visit` for the matching jobs in `states`, from the saved cursor on, and flushes the batch.
+ * Returns 0 at the end, 1 if the time budget ran out first, or an error code. */
 static int scan_states(removal_state *removal, unsigned states,
                        int (*visit)(void *, const jobq_info *))
 {
@@ -272,12 +296,14 @@ static int scan_states(removal_state *removal, unsigned states,
     int rc;
 
     selection.states = states;
+    /* Whole jobs are needed only to find a job's flow, to apply a custom test, or to cancel. */
     selection.needs_only_ids = !selection.includes_late_members && !selection.selects &&
                                (!removal->cancels || removal->run->action->dry_run);
+    /* A dry run counts the summaries here, because it has no PHASE_SUMMARIES. */
     selection.omits_summaries = !removal->run->action->dry_run;
     rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->cursor, visit,
                            removal);
-    rc = rc < 0 ? rc : flush(removal);
+    rc = rc < 0 ? rc : flush_batch(removal);
     return rc < 0 ? rc : *removal->cursor != '\0';
 }
 
@@ -293,8 +319,9 @@ static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
     jobq__format(out, JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
 }
 
-/* A job with a cancel request is awaited because its worker may block it before it sees the
- * request. If a worker runs more jobs than it can report, one that stays reserved is running. */
+/* Handles a matching job that is reserved. If the action cancels reserved jobs, the job gets a
+ * cancel request. Otherwise, or if it has one already, it is only counted as running, awaited or
+ * held. */
 static int visit_reserved(removal_state *removal, const jobq_record *job)
 {
     const bool must_delete = !removal->cancels && removal->selects_reserved;
@@ -303,6 +330,7 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
 
     if (removal->cancels && removal->selects_reserved && !has_cancel_request(removal, job))
         return add_to_batch(removal, job);
+    /* Waiting for the job to return is pointless in a dry run, or if it would then not match. */
     if (removal->run->action->dry_run || removal->run->selection.states == JOBQ__ONLY_RESERVED) {
         removal->found.running += must_delete;
         copy_id(removal->running_id, job);
@@ -318,6 +346,8 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
         copy_id(removal->running_id, job);
     } else if (has_cancel_request(removal, job) ||
                (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS)) {
+        /* A worker that has not seen the cancel request may still return the job to the queue. A
+         * worker whose list of running jobs is full may be running the job without reporting it. */
         removal->found.awaited++;
     } else {
         removal->found.held++;
@@ -328,7 +358,9 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
 
 /* ---- passes ---------------------------------------------------------------------------------- */
 
-/* The job is deleted alone, because its framework must not be told if a worker was faster. */
+/* Deletes a job during an erasure (the removal of a person's data), and tells its framework, which
+ * has its own records of it. The job is not batched, because the framework must not be told if a
+ * worker took the job first. */
 static int delete_and_notify(removal_state *removal, const jobq_info *job)
 {
     const char *id = job->record->id.p;
@@ -342,6 +374,7 @@ static int delete_and_notify(removal_state *removal, const jobq_info *job)
     return jobq__action_count(removal->run, deleted);
 }
 
+/* For a dry run: counts the job as deletable or as having pending undos. */
 static int preview_deletion(removal_state *removal, const jobq_record *job)
 {
     jobq_batch attachments = {0};
@@ -360,7 +393,8 @@ static int preview_deletion(removal_state *removal, const jobq_record *job)
     return 0;
 }
 
-/* An earlier cancellation may have failed after storing its request. */
+/* Wakes a delayed job that has already been asked to run its undos. An earlier cancellation may
+ * have failed between storing that request and waking the job. */
 static int repeat_wake_up(removal_state *removal, const jobq_record *job)
 {
     const bool may_wait = job->state == JOBQ_DELAYED && !removal->run->action->dry_run;
@@ -372,10 +406,11 @@ static int repeat_wake_up(removal_state *removal, const jobq_record *job)
 static int visit_job(void *context, const jobq_info *job)
 {
     removal_state *removal = context;
+    const bool escalates_to_hard =
+        removal->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT;
 
-    /* A job that is being undone has been cancelled, or is about to end anyway. */
-    if (removal->cancels &&
-        !(removal->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT)) {
+    /* A job that is running its undos ends after them, so it is not cancelled again. */
+    if (removal->cancels && !escalates_to_hard) {
         const int rc = jobq__job_is_being_undone(removal->run->queue->store, job->record);
 
         if (rc < 0)
@@ -392,35 +427,38 @@ static int visit_job(void *context, const jobq_info *job)
     return add_to_batch(removal, job->record);
 }
 
-static void skip(removal_state *removal, int64_t count, const char *reason)
+static void report_skipped(removal_state *removal, int64_t count, const char *reason)
 {
     removal->run->action->skipped += count;
     if (count > 0)
         jobq__action_explain_skip(removal->run, reason);
 }
 
-/* `id` is empty if an earlier call has seen the jobs. */
-static void skip_named(removal_state *removal, int64_t count, const char *id, const char *reason)
+/* Like report_skipped, but names the job `id` as an example. `id` is empty if only an earlier call
+ * has seen the jobs, because the cursor saves no such ids. */
+static void report_with_example(removal_state *removal, int64_t count, const char *id,
+                                const char *reason)
 {
     char named[JOBQ_SKIP_REASON_SIZE];
 
     jobq__format(named, sizeof(named), "%s (job \"%s\"%s)", reason, id,
                  count > 1 ? " and others" : "");
-    skip(removal, count, *id ? named : reason);
+    report_skipped(removal, count, *id ? named : reason);
 }
 
-static void skip_jobs_with_undos(removal_state *removal)
+static void report_jobs_with_undos(removal_state *removal)
 {
-    skip_named(removal, removal->found.with_undos, removal->with_undos_id,
-               JOBQ__PENDING_UNDOS_TEXT);
+    report_with_example(removal, removal->found.with_undos, removal->with_undos_id,
+                        JOBQ__PENDING_UNDOS_TEXT);
     removal->found.with_undos = 0;
 }
 
-static void skip_undeletable(removal_state *removal)
+static void report_undeletable(removal_state *removal)
 {
-    skip_jobs_with_undos(removal);
-    skip_named(removal, removal->found.running, removal->running_id,
-               "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
+    report_jobs_with_undos(removal);
+    report_with_example(
+        removal, removal->found.running, removal->running_id,
+        "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
 }
 
 static void add_elapsed_time(removal_state *removal)
@@ -432,8 +470,9 @@ static void add_elapsed_time(removal_state *removal)
     removal->clock_ms = now_ms;
 }
 
-/* Ends a pass. Returns 1 if another must follow, 0 or an error code. */
-static int needs_another_pass(removal_state *removal)
+/* Counts the pass that has ended. Returns 1 if another must follow, 0 if not, or an error code.
+ * There are always at least two. If only held or awaited jobs remain, this sleeps for POLL_MS. */
+static int finish_pass(removal_state *removal)
 {
     const pass_counts *found = &removal->found;
     int rc;
@@ -470,22 +509,24 @@ static void reset_pass(removal_state *removal)
     removal->workers = NULL;
 }
 
-/* Returns 1 if another call must follow, 0 or an error code. */
+/* Repeats passes, and then reports what the last one has found as skipped. Returns 0, 1 if the time
+ * budget ran out first, or an error code. */
 static int run_passes(removal_state *removal)
 {
     unsigned states = removal->run->selection.states & ~(unsigned)JOBQ__ONLY_DONE;
     int rc;
 
+    /* A held job is still waiting to run, but the store lists it as reserved. */
     if (states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         states |= JOBQ__ONLY_RESERVED;
     for (;;) {
         rc = scan_states(removal, states, visit_job);
         add_elapsed_time(removal);
-        if (!(states & UNFINISHED)) /* no later pass will see these jobs again */
-            skip_jobs_with_undos(removal);
+        if (!(states & UNFINISHED)) /* dead jobs do not move, so this is the only pass */
+            report_jobs_with_undos(removal);
         if (rc != 0 || !(states & UNFINISHED))
             return rc;
-        rc = needs_another_pass(removal);
+        rc = finish_pass(removal);
         if (rc <= 0)
             break;
         reset_pass(removal);
@@ -493,13 +534,13 @@ static int run_passes(removal_state *removal)
             return 1;
     }
 
-    skip_undeletable(removal);
-    skip_named(
+    report_undeletable(removal);
+    report_with_example(
         removal, removal->found.held, removal->held_id,
         "jobs are reserved by a worker that has not reported their start, or locked by a "
         "transaction; if the worker has died, repeat this when another one has rescued them");
-    skip(removal, removal->found.changed,
-         "jobs keep returning; stop whatever retries them, and repeat this");
+    report_skipped(removal, removal->found.changed,
+                   "jobs keep returning; stop whatever retries them, and repeat this");
     return rc;
 }
 
@@ -521,7 +562,9 @@ static size_t count_done_ids(const removal_state *removal)
     return removal->done_ids.n / sizeof(char *);
 }
 
-static int select_summary(void *context, const jobq__ended_attempt *summary)
+/* Returns 1 to delete the summary, 0 to keep it, or an error code. It is deleted if its job is in
+ * `done_ids`. In PHASE_SUMMARIES, one that matches the filter is deleted too, and counted. */
+static int select_and_count_summary(void *context, const jobq__ended_attempt *summary)
 {
     removal_state *removal = context;
     int rc;
@@ -529,7 +572,7 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     if (removal->done_ids.n > 0 &&
         bsearch(&summary->id, removal->done_ids.p, count_done_ids(removal), sizeof(char *),
                 compare_with_string))
-        return 1; /* it was counted with the retained job */
+        return 1; /* the job itself has been counted */
     rc = removal->phase == PHASE_SUMMARIES
              ? jobq__summary_matches(&removal->run->selection, summary)
              : 0;
@@ -537,8 +580,8 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     return rc;
 }
 
-/* Leaves where to continue in `summaries_before_ms`, or 0 at the end. The ids of retained jobs do
- * not fit into a cursor, so the budget applies only without them. */
+/* Deletes the selected summaries, newest first, and empties `done_ids`. Those ids do not fit into a
+ * cursor, so the time budget can stop this early only if there are none. */
 static int delete_summaries(removal_state *removal)
 {
     jobq_queue *queue = removal->run->queue;
@@ -552,7 +595,7 @@ static int delete_summaries(removal_state *removal)
     else if (removal->phase != PHASE_SUMMARIES)
         return 0;
     do {
-        rc = jobq__summaries_delete_page(&reader, select_summary, removal);
+        rc = jobq__summaries_delete_page(&reader, select_and_count_summary, removal);
     } while (rc == 0 && !reader.is_at_end &&
              (removal->done_ids.n > 0 || !jobq__action_is_out_of_time(removal->run)));
     removal->summaries_before_ms = reader.is_at_end ? 0 : reader.before_ms;
@@ -573,7 +616,7 @@ static int visit_done_job(void *context, const jobq_info *job)
     return rc == 0 && count_done_ids(removal) == MAX_DONE_IDS ? delete_summaries(removal) : rc;
 }
 
-/* Returns 1 if another call must follow, 0 or an error code. */
+/* Runs the last two phases. Returns 0, 1 if the time budget ran out first, or an error code. */
 static int delete_done_jobs(removal_state *removal)
 {
     int rc;
@@ -592,7 +635,8 @@ static int delete_done_jobs(removal_state *removal)
 
 /* ---- the action ------------------------------------------------------------------------------ */
 
-/* Emptying a queue, as `clear` does, concerns only the jobs that are in it. */
+/* Whether the action also applies to members of chains and graphs that are not enqueued yet. It
+ * does if it selects all waiting states, unless it only empties queues, as `clear` does. */
 static bool concerns_future_members(const removal_state *removal)
 {
     const jobq__selection *selection = &removal->run->selection;
@@ -601,7 +645,9 @@ static bool concerns_future_members(const removal_state *removal)
            (removal->cancels || jobq__filter_tests_jobs(&selection->filter));
 }
 
-static int check_future_members(removal_state *removal)
+/* Reports those members as skipped. If nothing was skipped but a chain or graph is running, this
+ * begins PHASE_LATE_MEMBERS. */
+static int end_first_phase(removal_state *removal)
 {
     bool has_flows;
     const int rc = jobq__skip_future_members(removal->run, &has_flows);
@@ -614,7 +660,8 @@ static int check_future_members(removal_state *removal)
     return rc;
 }
 
-/* Returns 1 if another call must follow, 0 or an error code. */
+/* Runs the remaining phases, or a single scan for a dry run. Returns 0, 1 if the time budget ran
+ * out first, or an error code. */
 static int continue_removal(removal_state *removal)
 {
     const unsigned states = removal->run->selection.states;
@@ -623,9 +670,9 @@ static int continue_removal(removal_state *removal)
     if (removal->run->action->dry_run) {
         rc = scan_states(removal, states, visit_job);
         if (rc == 0)
-            skip_undeletable(removal);
+            report_undeletable(removal);
         else
-            skip_jobs_with_undos(removal);
+            report_jobs_with_undos(removal);
         return rc;
     }
 
@@ -633,13 +680,14 @@ static int continue_removal(removal_state *removal)
     if (removal->phase == PHASE_PASSES) {
         rc = run_passes(removal);
         if (rc == 0 && concerns_future_members(removal))
-            rc = check_future_members(removal);
+            rc = end_first_phase(removal);
     }
     if (rc == 0 && removal->phase == PHASE_LATE_MEMBERS)
         rc = run_passes(removal);
     return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(removal) : rc;
 }
 
+/* Restores the previous call's progress, continues, and saves the progress if work remains. */
 static int continue_at_cursor(removal_state *removal)
 {
     int64_t *const position[] = {&removal->phase,

@@ -33,7 +33,7 @@ typedef struct {
     jobq__header header;
     jobq__buf encoded_header;
     jobq_slice body;
-    jobq_slice changed_names; /* empty if the body is the old one */
+    jobq_slice changed_names; /* of the edited arguments; empty if the body is the old one */
 } job_draft;
 
 static int refuse(const char *cause)
@@ -41,7 +41,9 @@ static int refuse(const char *cause)
     return jobq__error_set(JOBQ_EUNSUPPORTED, "%s", cause);
 }
 
-static int describe_error(int rc, const char *verb, const jobq_info *job)
+/* Returns `rc`. If that is a refusal or an invalid edit, this puts 'cannot VERB job "ID": ' before
+ * the current error's message. After a success, it clears the error. */
+static int add_job_to_error(int rc, const char *verb, const jobq_info *job)
 {
     struct jobq_error cause;
 
@@ -66,6 +68,7 @@ static int check_payload(const jobq_info *job)
 
 /* ---- drafts ---------------------------------------------------------------------------------- */
 
+/* Applies the operator's changes to the arguments, and encodes the body again as MessagePack. */
 static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit)
 {
     jobq__editor editor;
@@ -85,8 +88,8 @@ static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit
     if (draft->body.n > (size_t)queue->conf->s.max_payload)
         return jobq__error_set(JOBQ_EINVAL, "the payload has %zu bytes, max_payload allows %lld",
                                draft->body.n, (long long)queue->conf->s.max_payload);
-    return jobq_payload_check(JOBQ_FORMAT_MSGPACK, draft->body.p,
-                              draft->body.n); /* for the depth */
+    /* The new arguments may be nested more deeply than a payload allows. */
+    return jobq_payload_check(JOBQ_FORMAT_MSGPACK, draft->body.p, draft->body.n);
 }
 
 static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
@@ -134,6 +137,7 @@ static int check_rerun(const jobq_info *job)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "it belongs to a flow or a parent job, which a copy cannot join; %s",
                                remedy);
+    /* An adapter sets this context entry if its framework keeps state of its own for the job. */
     if (jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its framework ties it to a chain, batch, chord, callback or unique "
@@ -144,11 +148,12 @@ static int check_rerun(const jobq_info *job)
 
 int jobq_info_check_rerun(const jobq_info *job)
 {
-    return describe_error(check_rerun(job), "rerun", job);
+    return add_job_to_error(check_rerun(job), "rerun", job);
 }
 
-/* Records in the draft's context of which job it is a rerun. */
-static int link_to(job_draft *draft, jobq_slice id)
+/* Stores the original job's id in the draft's context, the map of strings in its header. This
+ * replaces the entry that the original has if it is a rerun itself. */
+static int set_rerun_of(job_draft *draft, jobq_slice id)
 {
     const jobq_slice key = jobq__slice_text(JOBQ__CONTEXT_RERUN_OF);
     jobq__pair *context =
@@ -168,12 +173,13 @@ static int link_to(job_draft *draft, jobq_slice id)
 
 /* Adjusts the deadlines that have passed. `expires` is dropped. `retry_until` starts again with its
  * original length, because without it a job with unlimited tries would never give up. */
-static int renew_limits(jobq_queue *queue, const jobq_record *old, jobq__header *header)
+static int renew_tries_and_deadlines(jobq_queue *queue, const jobq_record *old,
+                                     jobq__header *header)
 {
     int64_t now_ms = 0;
     const int rc = jobq__store_now(queue->store, &now_ms);
 
-    header->extra_tries = 0;
+    header->extra_tries = 0; /* those that a framework has granted to the original */
     if (!header->expires_relative && header->expires_ms <= now_ms)
         header->has_expires = header->drop_expired = false;
     if (!header->retry_until_relative && header->retry_until_ms <= now_ms) {
@@ -185,6 +191,7 @@ static int renew_limits(jobq_queue *queue, const jobq_record *old, jobq__header 
     return rc;
 }
 
+/* Pushes the draft as a new job with the queue, name and options of `job`, and writes its id. */
 static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
                      char id[JOBQ_ID_SIZE])
 {
@@ -201,8 +208,9 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
     int rc = encode_header(draft, &item.header);
 
     jobq__id_new_job(id);
-    jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET); /* part of an id identifies its queue */
     item.id = jobq__slice_text(id);
+    /* Pushes from applications' committed transactions came first, so let them take the key. */
     if (rc == 0 && item.unique.p)
         rc = jobq__deferred_apply(queue->store, item.queue);
     rc = rc < 0 ? rc : jobq__store_push(queue->store, &item, 1);
@@ -224,11 +232,11 @@ int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *e
     int rc = check_rerun(job);
 
     rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
-    rc = rc < 0 ? rc : link_to(&draft, job->record->id);
-    rc = rc < 0 ? rc : renew_limits(queue, job->record, &draft.header);
+    rc = rc < 0 ? rc : set_rerun_of(&draft, job->record->id);
+    rc = rc < 0 ? rc : renew_tries_and_deadlines(queue, job->record, &draft.header);
     rc = rc < 0 ? rc : push_copy(queue, job, &draft, id_out);
     free_draft(&draft);
-    return describe_error(rc, "rerun", job);
+    return add_job_to_error(rc, "rerun", job);
 }
 
 /* ---- edited retries -------------------------------------------------------------------------- */
@@ -244,9 +252,10 @@ int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
     rc = rc < 0 ? rc : jobq__editor_open(&editor, &arena, &header, job->record->body);
     rc = rc < 0 ? rc : jobq__editor_to_json(&editor, json_out);
     jobq__arena_free(&arena);
-    return describe_error(rc, "edit", job);
+    return add_job_to_error(rc, "edit", job);
 }
 
+/* Refuses to edit a job unless it is dead, or delayed and safe to change in place. */
 static int check_state(const jobq_record *job, unsigned flags)
 {
     if (job->state == JOBQ_DEAD)
@@ -259,13 +268,16 @@ static int check_state(const jobq_record *job, unsigned flags)
     /* The store notices if the job has run since it was read, but not if a push has replaced it. */
     if (job->unique.p)
         return refuse("a push with its unique key could replace it meanwhile; cancel it first");
-    /* The stored group also names the limits that matched the old arguments. Only the retry of a
-     * dead job resets that. */
+    /* If a limit or pause applies to only some jobs of a group, such as those with a certain
+     * argument, their stored group has a suffix after this separator. An edit could make that
+     * suffix wrong, and only the retry of a dead job removes it. */
     if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
         return refuse("a limit or pause has selected it as it is; cancel it first");
     return flags & JOBQ_RETRY_FRESH ? refuse("fresh needs a dead job; cancel it first") : 0;
 }
 
+/* Refuses to edit a job whose stored steps (parts of its handler that are replayed instead of
+ * repeated) or undos (functions that compensate them) depend on the old arguments. */
 static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags)
 {
     jobq_batch batch = {0};
@@ -283,7 +295,8 @@ static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags
     return rc;
 }
 
-/* The history names the arguments but omits their values, which may be personal data. */
+/* Fills *out with the new header and body, and an entry for the job's history. That entry names the
+ * changed arguments but omits their values, which may be personal data. */
 static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *out)
 {
     char message[JOBQ__HISTORY_MESSAGE_MAX];
@@ -313,7 +326,7 @@ int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_
         if (rc == 0)
             rc = encode_edit(&draft, &history, &encoded);
     }
-    rc = rc < 0 ? describe_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
+    rc = rc < 0 ? add_job_to_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
     jobq__buf_free(&history);
     free_draft(&draft);
     return rc;

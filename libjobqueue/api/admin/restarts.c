@@ -6,6 +6,8 @@
  * workers watch. A request is stored as the key "QUEUE,NAME", in which an empty part matches any
  * worker. Its value is the control version at that time. A worker restarts if a key that matches it
  * has a later version than the one with which it started.
+ *
+ * The keys belong to JOBQ__INDEX_QUEUE, an internal queue that holds store-wide key-value data.
  */
 #include "api/admin/restarts.h"
 
@@ -23,11 +25,12 @@ static jobq_slice make_key(jobq__txn *txn, jobq_slice queue, jobq_slice name)
     jobq__buf *text = jobq__txn_encoder(txn);
 
     jobq__buf_add(text, queue.p, queue.n);
-    jobq__buf_adds(text, ","); /* no queue's name has one */
+    jobq__buf_adds(text, ","); /* a queue's name contains no comma */
     jobq__buf_add(text, name.p, name.n);
     return jobq__txn_key(txn, JOBQ__KEY_RESTART, jobq__txn_encoded(txn));
 }
 
+/* Returns the version of the request under `key`, or 0 if there is none. */
 static int64_t read_version(jobq__txn *txn, jobq_slice key)
 {
     /* An unreadable request counts as none, and the next one replaces it. */
@@ -44,12 +47,12 @@ static void write_request(jobq__txn *txn, void *user_data)
     if (read_version(txn, key) >= request->version)
         return;
     jobq__encode_int(jobq__txn_encoder(txn), request->version);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoded version and a checksum */
 }
 
-/* Increments the control version and returns it. Resuming a queue that is not paused does nothing
- * else, and the index's queue is never paused. */
-static int64_t next_version(jobq__store *store)
+/* Increments the control version, and returns it or an error code. Stores have no operation for
+ * only that, so this resumes the internal queue, which is never paused. */
+static int64_t increment_version(jobq__store *store)
 {
     jobq_batch batch = {0};
     jobq_control resume = {
@@ -60,17 +63,18 @@ static int64_t next_version(jobq__store *store)
     return rc < 0 ? rc : resume.control_version;
 }
 
-/* The first increment numbers the request, so that workers created from then on ignore it. The
- * second makes the others read it. */
+/* Increments the control version twice. The first time gives the request its version, so that
+ * workers that start from then on ignore it. The second time, once the request is stored, makes the
+ * running workers look for it. */
 int jobq__restart_request(jobq__store *store, jobq_slice queue, jobq_slice name)
 {
-    restart_request request = {queue, name, next_version(store)};
+    restart_request request = {queue, name, increment_version(store)};
     int64_t rc = request.version;
 
     if (rc >= 0)
         rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_request, &request);
     if (rc >= 0)
-        rc = next_version(store);
+        rc = increment_version(store);
     return rc < 0 ? (int)rc : 0;
 }
 
@@ -105,6 +109,7 @@ int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_
                              jobq_slice name)
 {
     const jobq_slice any = jobq__slice_text("");
+    /* The keys that match the worker are "QUEUE,NAME" and "QUEUE," for each queue, and ",NAME". */
     const size_t key_count = 2 * count + 1;
     int64_t latest = 0;
     jobq_slice *keys;

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restart requests for the workers of one queue or name. Each selection is a key in the store-wide
- * index (txn/index.h). Its value is the control version at its latest request; the control version
- * is the store's count of pause, resume, restart and cancel requests.
+ * Lets "jobqueue restart" restart only the workers that serve one queue or have one name.
+ *
+ * Each request is stored with the current "control version", the store's count of pause, resume,
+ * restart and cancel requests. A worker restarts if a request that selects it has a later version
+ * than the one with which it started.
  */
 #ifndef JOBQ_API_ADMIN_RESTARTS_H
 #define JOBQ_API_ADMIN_RESTARTS_H

@@ -11,6 +11,10 @@
  *
  * The id of a flow (a chain, batch or graph) stands for its dead jobs. A retry by filter may have a
  * time budget, after which it returns a cursor for the next call (action_run.h).
+ *
+ * A "fresh" retry also discards the job's stored steps, so that its handler starts from the
+ * beginning. A step may have an "undo", a function that compensates it, whose record must survive
+ * that. An "ancestor" of a child job is the job that started it, or that job's ancestor.
  */
 #include "api/admin/retry.h"
 
@@ -31,15 +35,15 @@
 enum { MAX_UNGROUPED = 50000 };
 
 typedef struct {
-    int64_t enqueued_at_ms, sequence;
+    int64_t enqueued_at_ms, sequence; /* the latter orders the pushes of one millisecond */
     const char *id;
     /* For a child job, an ancestor that must be retried too, but whose unique key may be taken.
      * NULL = none. */
     const char *keyed_ancestor;
-    int *result_out; /* may be NULL */
-    int result;      /* of the check, and then of the store */
+    int *result_out; /* receives the final `result`; may be NULL */
+    int result;      /* 0, or the code with which the check or the store has refused the job */
     uint8_t state;
-    bool keeps_undos; /* a fresh retry must keep the records of its steps' compensations */
+    bool keeps_undos; /* the retry is fresh, and the job has undos */
 } candidate;
 
 typedef struct {
@@ -52,9 +56,9 @@ typedef struct {
     jobq__action_run *run;
     jobq__retry_checker checker;
     int64_t conflicts; /* jobs that were skipped because of their unique key */
-    /* Only for a single job; see jobq_update_params: */
-    jobq_payload_edit edit;
-    const int64_t *fence;
+    /* Only for a single job; otherwise zero: */
+    jobq_payload_edit edit; /* its new payload, if any */
+    const int64_t *fence;   /* its delivery count; the store skips the job if it has run since */
 } retry_state;
 
 unsigned jobq__retry_flags(const jobq_action *action)
@@ -80,8 +84,10 @@ static int compare_push_order(const void *left, const void *right)
     return strcmp(a->id, b->id);
 }
 
-/* The candidate's strings are borrowed until the next check. */
-static int check_candidate(retry_state *retrier, const jobq_info *job, candidate *out)
+/* Fills *out, and checks whether the job would run. If not, out->result is JOBQ_EINVAL and the
+ * reason is added to the action's report. Returns 0 in both cases, or an error code. The strings in
+ * *out are valid only until the next check. */
+static int make_checked_candidate(retry_state *retrier, const jobq_info *job, candidate *out)
 {
     *out = candidate_of(job->record);
     out->result = jobq__retry_check(&retrier->checker, job);
@@ -113,7 +119,7 @@ static int add_candidate(retry_state *retrier, candidate_list *list, const jobq_
                          int *result_out)
 {
     candidate item;
-    const int rc = check_candidate(retrier, job, &item);
+    const int rc = make_checked_candidate(retrier, job, &item);
 
     item.result_out = result_out;
     return rc < 0 ? rc : append_candidate(list, item);
@@ -133,7 +139,9 @@ static void clear_candidates(candidate_list *list)
     *list = (candidate_list){0};
 }
 
-static void explain_store_refusal(retry_state *retrier, const candidate *job)
+/* Adds the reason for job->result to the action's report, and counts the conflicts of unique
+ * keys. */
+static void report_store_refusal(retry_state *retrier, const candidate *job)
 {
     const char *reason = "a step has suspended it; `jobqueue show ID` tells what it waits for";
     const bool is_dead = job->state == JOBQ_DEAD;
@@ -143,14 +151,18 @@ static void explain_store_refusal(retry_state *retrier, const candidate *job)
         reason = "its retention (keep_dead) has expired; push a new job instead";
     if (job->result == JOBQ_EEXISTS)
         reason = "another job has its unique key; repeat this when that job has ended";
-    if (job->result == JOBQ_EEXISTS && is_dead && retrier->conflicts++ == 0)
-        jobq__format(retrier->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
+    if (job->result == JOBQ_EEXISTS && is_dead) {
+        if (retrier->conflicts == 0)
+            jobq__format(retrier->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
+        retrier->conflicts++;
+    }
     jobq__format(message, sizeof(message), "cannot %s job \"%s\"%s: %s", is_dead ? "retry" : "run",
                  job->id, is_dead ? "" : " now", reason);
     jobq__action_explain_skip(retrier->run, message);
 }
 
-/* JOBQ_ENOTFOUND means that the job no longer matches. */
+/* Whether the job counts as skipped. JOBQ_ENOTFOUND only means that it is no longer dead or
+ * delayed. */
 static bool is_refusal(int result)
 {
     return result < 0 && result != JOBQ_ENOTFOUND;
@@ -158,7 +170,7 @@ static bool is_refusal(int result)
 
 /* Refuses a child job whose ancestor is still dead. The ancestor was pushed earlier, so the store
  * has already retried or refused it. */
-static int check_keyed_ancestor(retry_state *retrier, candidate *job)
+static int refuse_if_ancestor_is_dead(retry_state *retrier, candidate *job)
 {
     char message[JOBQ_SKIP_REASON_SIZE];
     jobq_batch found = {0};
@@ -176,6 +188,8 @@ static int check_keyed_ancestor(retry_state *retrier, candidate *job)
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(retrier->run->queue, rc);
 }
 
+/* Whether `job` can join the store call that begins with `first`. A job with `keyed_ancestor`
+ * begins a new call, so that its ancestor's result is known. One with `keeps_undos` goes alone. */
 static bool shares_batch(const candidate *first, const candidate *job)
 {
     return job == first || (job->state == first->state && !job->keyed_ancestor &&
@@ -203,8 +217,8 @@ static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps
     return jobq__store_update_jobs(store, &update);
 }
 
-/* Passes as many of the `count` jobs to the store as one call takes. Returns their number or an
- * error code. */
+/* Retries as many of the `count` jobs as fit into one store call, and sets and counts their
+ * results. Returns how many it has handled, including refused ones, or an error code. */
 static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
 {
     jobq_slice ids[JOBQ__ACTION_BATCH];
@@ -222,7 +236,7 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
     int rc;
 
     if (jobs->keyed_ancestor) {
-        rc = check_keyed_ancestor(retrier, jobs);
+        rc = refuse_if_ancestor_is_dead(retrier, jobs);
         if (rc < 0)
             return rc;
     }
@@ -238,7 +252,7 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
         if (job->result == 0) { /* it has passed the check, and was sent to the store */
             job->result = *update.results++;
             if (is_refusal(job->result))
-                explain_store_refusal(retrier, job);
+                report_store_refusal(retrier, job);
         }
         affected += job->result == 0;
         retrier->run->action->skipped += is_refusal(job->result);
@@ -249,7 +263,7 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
     return rc < 0 ? rc : (int)n;
 }
 
-/* Also empties the list. */
+/* Retries all jobs of the list in push order, and empties it. */
 static int retry_candidates(retry_state *retrier, candidate_list *list)
 {
     candidate *jobs = sort_candidates(list);
@@ -266,6 +280,7 @@ static int retry_candidates(retry_state *retrier, candidate_list *list)
 
 /* ---- by id ----------------------------------------------------------------------------------- */
 
+/* An id that the caller has given, and its element in the array of results. */
 typedef struct {
     const char *id;
     int *result;
@@ -292,6 +307,8 @@ static int compare_targets(const void *left, const void *right)
     return order ? order : (a->result > b->result) - (a->result < b->result);
 }
 
+/* Whether the job's id is among the given ones. The checker asks this about a child job's
+ * parent. */
 static bool is_listed(const void *context, const jobq_info *job)
 {
     const id_retry *call = context;
@@ -300,6 +317,8 @@ static bool is_listed(const void *context, const jobq_info *job)
     return bsearch(&key, call->targets, call->count, sizeof(key), compare_ids) != NULL;
 }
 
+/* Adds the job to `list` if it exists and is in one of the `states`. Otherwise *result_out stays
+ * JOBQ_ENOTFOUND, which is not an error of this function. */
 static int add_by_id(id_retry *call, candidate_list *list, jobq_slice id, unsigned states,
                      int *result_out)
 {
@@ -338,6 +357,8 @@ static int retry_members(void *context, jobq_update_params *page)
     return rc;
 }
 
+/* Retries a flow's dead jobs. Its result is JOBQ_EINVAL if one was skipped, and JOBQ_ENOTFOUND if
+ * it had none. */
 static int retry_flow(id_retry *call, const retry_target *flow)
 {
     const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
@@ -357,13 +378,15 @@ static int retry_targets(id_retry *call)
     candidate_list list = {0};
     int rc = 0;
 
+    /* A delayed job that was pushed in an application's transaction may not be stored as a job
+     * yet. */
     if (call->states & JOBQ__ONLY_DELAYED)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
     qsort(call->targets, call->count, sizeof(retry_target), compare_targets);
     for (const retry_target *target = call->targets;
          target < call->targets + call->count && rc == 0; target++) {
         if (target > call->targets && compare_ids(target, target - 1) == 0)
-            *target->result = 0;
+            *target->result = 0; /* a repeated id is handled only once */
         else if (jobq_id_is_flow(target->id, strlen(target->id)))
             rc = retry_flow(call, target);
         else
@@ -374,7 +397,8 @@ static int retry_targets(id_retry *call)
     return rc;
 }
 
-/* Uses the ids and the output members of `action`. Its `results` may be NULL. */
+/* Retries those of action->ids that are in `states`. Fills in the action's counters, its skip
+ * reason and, unless that is NULL, its `results`. */
 static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, unsigned flags)
 {
     const size_t n = action->id_count;
@@ -437,7 +461,7 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
                            .edit = edit,
                            .fence = &job->record->fence};
     candidate item;
-    int rc = check_candidate(&retrier, job, &item);
+    int rc = make_checked_candidate(&retrier, job, &item);
 
     if (rc < 0)
         return rc;
@@ -466,13 +490,14 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
 
 /* ---- by filter ------------------------------------------------------------------------------- */
 
-/* The stores do not list dead or delayed jobs in push order, so the jobs that have a group can be
- * retried only by a call that has read the whole selection. If a budget divides the first scan
- * among several calls, it therefore retries only the other jobs. */
+/* Jobs with a group must be retried in push order, but the stores do not list them in that order.
+ * Only a call that has read all matching jobs can therefore retry them. If the time budget divides
+ * the first scan among several calls, that scan retries only the jobs without a group, and
+ * PHASE_GROUPS follows. */
 enum {
-    PHASE_SCANNING,
-    PHASE_SCANNING_PAST_GROUPS, /* the first scan has left jobs that have a group */
-    PHASE_GROUPS                /* each call reads the whole selection again for those */
+    PHASE_SCANNING,             /* the first scan */
+    PHASE_SCANNING_PAST_GROUPS, /* the same, once it has passed over a job with a group */
+    PHASE_GROUPS                /* each call reads all matches, and retries those with a group */
 };
 
 typedef struct {
@@ -480,10 +505,12 @@ typedef struct {
     candidate_list grouped, ungrouped;
     int64_t phase;
     candidate last;                     /* in PHASE_GROUPS, the last job of the previous call */
-    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* of the first scan, and then the id of `last` */
+    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* the scan's cursor; in PHASE_GROUPS, the id of `last` */
 } filter_retry;
 
-static bool matches_filter(const void *context, const jobq_info *job)
+/* Whether the filter also selects this dead job, the parent of a child job. The parent does not
+ * come from the scan, so its queue and its reason for dying must be tested here too. */
+static bool filter_selects_parent(const void *context, const jobq_info *job)
 {
     const jobq__action_run *run = context;
     const jobq__selection *selection = &run->selection;
@@ -502,18 +529,21 @@ static bool matches_filter(const void *context, const jobq_info *job)
     return jobq__selection_matches(selection, job, run->queue->store) > 0;
 }
 
-static int add_match(void *context, const jobq_info *job)
+/* Handles a job of the first scan. Jobs with a group are only collected. The others are retried
+ * whenever enough of them have accumulated. */
+static int collect_or_retry(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
     const jobq_action *action = call->retrier.run->action;
     const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
     candidate item;
-    int rc = check_candidate(&call->retrier, job, &item);
+    int rc = make_checked_candidate(&call->retrier, job, &item);
 
     if (rc < 0)
         return rc;
-    /* The grouped jobs come last, and so must one that has to follow its ancestor. If a budget
-     * divides the scan, that job is left to its parent, which retries it. */
+    /* A child job that must follow its ancestor joins the grouped jobs, which are retried last. If
+     * the scan takes several calls, such a child is left to its parent, which retries it when it
+     * runs. */
     if (item.keyed_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
         return append_candidate(&call->grouped, item);
     rc = append_candidate(&call->ungrouped, item);
@@ -522,6 +552,7 @@ static int add_match(void *context, const jobq_info *job)
     return rc;
 }
 
+/* In PHASE_GROUPS, collects a job with a group unless an earlier call has handled it. */
 static int add_remaining_grouped(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
@@ -538,7 +569,8 @@ static int add_remaining_grouped(void *context, const jobq_info *job)
 static int retry_grouped(filter_retry *call)
 {
     const jobq__action_run *run = call->retrier.run;
-    const int64_t earliest_end_ms = 2 * jobq__clock_mono_ms() - run->started_ms;
+    const int64_t now_ms = jobq__clock_mono_ms();
+    const int64_t earliest_end_ms = now_ms + (now_ms - run->started_ms);
     candidate *jobs = sort_candidates(&call->grouped);
 
     call->phase = PHASE_GROUPS;
@@ -556,7 +588,8 @@ static int retry_grouped(filter_retry *call)
     return 0;
 }
 
-/* Returns 1 if another call must follow, 0 or an error code. */
+/* Continues the current phase. Returns 0 at the end, 1 if another call must follow, or an error
+ * code. */
 static int continue_retry(filter_retry *call)
 {
     jobq__action_run *run = call->retrier.run;
@@ -570,8 +603,8 @@ static int continue_retry(filter_retry *call)
         return rc < 0 ? rc : retry_grouped(call);
     }
 
-    rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor, add_match,
-                           call);
+    rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor,
+                           collect_or_retry, call);
     if (rc < 0)
         return rc;
 
@@ -591,13 +624,14 @@ int jobq__retry_matches(jobq__action_run *run)
 {
     filter_retry call = {.retrier = {.run = run,
                                      .checker = {run->queue, jobq__retry_flags(run->action),
-                                                 matches_filter, .context = run}}};
+                                                 filter_selects_parent, .context = run}}};
     int64_t *const position[] = {&call.phase, &call.last.enqueued_at_ms, &call.last.sequence};
     int rc = jobq__action_restore(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
 
     rc = rc < 0 ? rc : continue_retry(&call);
     if (rc > 0)
         jobq__action_save(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
+    /* `conflict_id` is reported only if unique keys were the only cause of skipping. */
     if (call.retrier.conflicts < run->action->skipped)
         run->action->conflict_id[0] = '\0';
     clear_candidates(&call.grouped);

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Predicts what a worker checks before it starts a job (core/job/retry.c and
- * orchestration/flows/start_check.c), so that a retry does not count a job that would not run.
+ * Predicts whether a worker would start a job if it were retried, so that "jobqueue retry" does not
+ * count a job that would not run. It mirrors core/job/retry.c and
+ * orchestration/flows/start_check.c.
  *
  * A job is refused if its deadline has passed, if its flow (a chain, batch or graph) was cancelled,
  * if it is a child job whose parent no longer waits for it, or if it would only replay the stored
- * failure of a step (retry_steps.h). A "call" is the step in which a parent waits for child jobs.
+ * failure of a step (retry_steps.h). Each check_* function returns 0, JOBQ_EINVAL for a refusal, or
+ * another error code.
+ *
+ * A "call" is the step in which a parent waits for child jobs. Those children are stored as a flow.
+ * A flow's "home" is the queue that has its state. A "fresh" retry discards the job's steps.
  */
 #include "api/admin/retry_check.h"
 
@@ -53,26 +58,30 @@ static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *paren
                             const jobq__flow_summary *call)
 {
     const jobq_record *record = parent->record;
+    /* Deadlines count from the push, until a manual retry restarts them. */
+    const bool was_retried = record->deadline_base_ms != record->enqueued_at_ms;
     int rc = 0;
 
     if (record->state == JOBQ_DONE || record->cancel)
         return 0;
-    if (record->state != JOBQ_DEAD) { /* it may have been retried a moment ago */
-        if (record->deadline_base_ms == record->enqueued_at_ms) /* a retry would have reset it */
+    if (record->state != JOBQ_DEAD) {
+        if (!was_retried)
             return 0;
     } else if (checker->flags & JOBQ_RETRY_FRESH ||
                !checker->is_selected(checker->context, parent)) {
-        return 0;
+        return 0; /* the parent forgets these children, or stays dead */
     } else if (checker->depth < MAX_ANCESTORS) {
+        /* This command also retries the parent, provided that it passes the same checks. */
         checker->depth++;
         rc = jobq__retry_check(checker, parent);
         checker->depth--;
-        if (record->unique.p)
+        if (record->unique.p) /* the store may yet refuse the parent, if its key is in use */
             jobq__format(checker->keyed_ancestor, JOBQ_ID_SIZE, "%s", (const char *)record->id.p);
     }
     if (rc < 0)
         return rc == JOBQ_EINVAL ? 0 : rc;
-    return jobq__steps_continue_call(checker->queue->store, record, call->id, call->generation);
+    return jobq__steps_will_continue_call(checker->queue->store, record, call->id,
+                                          call->generation);
 }
 
 /* A child job runs only if its parent waits for it, or is about to do so again. */
@@ -82,6 +91,8 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
     jobq_info *parent = NULL;
     int waits = 0; /* 1, 0 or an error code */
 
+    /* The parent cannot be waiting if it has received the children's outcomes, or they were
+     * cancelled. */
     if (!call->is_reported && !jobq__flow_is_stopped(call))
         waits = jobq__parent_is_waiting(checker->queue->store, home, call);
     if (waits == 0) {
@@ -103,17 +114,18 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
                            (const char *)call->parent.p);
 }
 
-/* Callbacks always run, and so do the members of a flow that has been deleted. */
+/* Refuses a member of a cancelled or abandoned flow, and a child job that its parent does not wait
+ * for. A flow's callback jobs always run, and so do the members of a flow that has been deleted. */
 static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                       const jobq__flow_link *flow)
 {
     const int64_t index = jobq__member_index(flow->id, job->id);
+    const bool is_member = index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX;
     jobq__flow_summary summary;
     jobq__txn txn;
     int rc = 0;
 
-    if (index < 0 || index >= JOBQ__FIRST_CALLBACK_INDEX ||
-        jobq__slice_equal(flow->id, jobq__slice_text(checker->open_flow)))
+    if (!is_member || jobq__slice_equal(flow->id, jobq__slice_text(checker->runnable_flow)))
         return 0;
     jobq__txn_init(&txn, checker->queue->store, flow->home);
     if (!jobq__flow_summary_get(&txn, flow->id, &summary))
@@ -127,12 +139,16 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                              (const char *)job->id.p, (int)flow->id.n, (const char *)flow->id.p,
                              jobq_flow_state_name((jobq_flow_state)summary.state));
     jobq__txn_free(&txn);
+
+    /* Cache the success for the flow's other members, unless it depends on an ancestor's unique
+     * key. */
     if (rc == 0 && !*checker->keyed_ancestor)
-        jobq__format(checker->open_flow, sizeof(checker->open_flow), "%.*s", (int)flow->id.n,
-                     (const char *)flow->id.p);
+        jobq__format(checker->runnable_flow, sizeof(checker->runnable_flow), "%.*s",
+                     (int)flow->id.n, (const char *)flow->id.p);
     return rc;
 }
 
+/* Checks the job's deadlines, its flow, and the batch that a framework may keep for it. */
 static int check_start(jobq__retry_checker *checker, const jobq_info *job)
 {
     const jobq_record *record = job->record;
@@ -166,6 +182,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
         if (rc == 0 && !is_fresh && !(checker->flags & JOBQ_RETRY_FORCE))
             rc = jobq__steps_check_retry(job->record, &undos);
     }
+    /* A fresh retry of a job with undos is not always possible. A dry run finds that out. */
     checker->keeps_undos = is_fresh && undos.has_records;
     if (rc == 0 && checker->keeps_undos)
         rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);

@@ -14,21 +14,23 @@
 typedef struct {
     jobq_queue *queue;
     unsigned flags; /* JOBQ_RETRY_* */
-    /* Whether the same action retries this dead job, which is the parent of a child job. */
+    /* A child job runs only while its parent waits for it. If the parent is dead, the checker calls
+     * this to ask whether the same command retries the parent too. */
     bool (*is_selected)(const void *context, const jobq_info *parent);
     const void *context;
 
     /* Initially zero: */
-    int64_t now_ms;                    /* on the store's clock; read when first needed */
-    char open_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
-    int depth;                         /* how many ancestors of a job are being checked */
-    jobq__cancelled_batch_cache batch;
+    int64_t now_ms;                        /* on the store's clock; read when first needed */
+    char runnable_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
+    int depth;                             /* how many ancestors of a job are being checked */
+    jobq__cancelled_batch_cache batch;     /* the framework's batch that was looked up last */
 
-    /* Output of a successful check. If not "", the job runs only if this ancestor is retried too,
-     * which depends on whether its unique key is free by then. */
+    /* Output of a successful check: "", or the id of a dead parent (or further ancestor) with a
+     * unique key. Its retry fails if that key is in use, and the caller must then skip this job
+     * too. */
     char keyed_ancestor[JOBQ_ID_SIZE];
-    /* Output: the fresh retry of the last job must leave the attachments that describe its
-     * undos. */
+    /* Output: the retry discards the job's stored steps (JOBQ_RETRY_FRESH), but some have undos
+     * (functions that compensate them), whose records the caller must keep. */
     bool keeps_undos;
 } jobq__retry_checker;
 

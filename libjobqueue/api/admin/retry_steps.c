@@ -9,6 +9,9 @@
  *
  * A step may have an "undo", a function that compensates it. A "call" is a step that waits for
  * child jobs, and receives their outcomes as a "report".
+ *
+ * Steps, undos and reports are stored as "attachments", key-value pairs that belong to the job. A
+ * jobq__undos has both the state of the undos and, in `items`, all of the attachments.
  */
 #include "api/admin/retry_steps.h"
 
@@ -29,6 +32,13 @@ static bool read_step(jobq_kv item, jobq__stored_step *out)
     return jobq__stored_step_read(item, JOBQ__KEY_STEP, out);
 }
 
+/* A failed step keeps the number of the run in which it failed until the handler has caught the
+ * failure and gone on. */
+static bool is_failure_unhandled(const jobq__step_record *step)
+{
+    return step->failed_in_fence != 0;
+}
+
 static int refuse(const jobq_record *job, const char *how, const char *cause)
 {
     return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%.*s\" %s: %s", (int)job->id.n,
@@ -37,16 +47,19 @@ static int refuse(const jobq_record *job, const char *how, const char *cause)
 
 /* ---- refusing a retry ------------------------------------------------------------------------ */
 
-/* A step's failure reaches the handler only in a later run, so a job that has died of one has been
- * suspended or retried before. */
+/* Whether the job can have died of a step's stored failure. That failure is thrown to the handler
+ * only in a later run, so the job must have been suspended or retried before. */
 static bool may_have_failed_step(const jobq_record *job)
 {
+    /* Both numbers count deliveries, but a manual retry does not reset the fence. */
+    const bool was_retried = job->fence > job->counters.deliveries;
+
     return job->has_attachments && job->state == JOBQ_DEAD &&
-           job->reason != JOBQ__REASON_CANCELLED &&
-           (job->counters.suspensions > 0 || job->fence > job->counters.deliveries);
+           job->reason != JOBQ__REASON_CANCELLED && (job->counters.suspensions > 0 || was_retried);
 }
 
-/* Whether the job's last error is the exception that the bindings throw for this failed step. */
+/* Whether the job's last error came from this failed step. A function's exception is recognised by
+ * its source location. For a call or a wait for a signal, PHP and Python throw a known class. */
 static bool is_error_of(const jobq__job_error *error, const jobq__step_record *step)
 {
     if (step->kind == JOBQ_STEP_KIND_FUNCTION)
@@ -56,7 +69,8 @@ static bool is_error_of(const jobq__job_error *error, const jobq__step_record *s
                   step->kind == JOBQ_STEP_KIND_CALL ? "ChildFailed" : "SignalTimedOut");
 }
 
-/* Returns the name of the step that ended the job, if a retry would reopen no step. */
+/* Returns the name of the step whose failure the handler caught, but which then ended the job with
+ * `error`. Returns NULL if there is none, or if a retry would run some failed step again. */
 static const char *find_handled_failure(const jobq__undos *stored, const jobq__job_error *error)
 {
     const char *name = NULL;
@@ -65,7 +79,7 @@ static const char *find_handled_failure(const jobq__undos *stored, const jobq__j
     for (size_t i = 0; i < stored->item_count; i++) {
         if (!read_step(stored->items[i], &step) || !jobq__step_has_failed(&step.record))
             continue;
-        if (step.record.failed_in_fence) /* not handled, so a retry runs this step again */
+        if (is_failure_unhandled(&step.record)) /* a retry runs this step again */
             return NULL;
         if (is_error_of(error, &step.record))
             name = step.name;
@@ -80,6 +94,7 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
     const char *name = NULL;
     int rc = 0;
 
+    /* A job that has been undone begins again when it is retried, so it replays no failure. */
     if (may_have_failed_step(job) && undos->done == 0 &&
         jobq__job_error_read(job->error, &arena, &error))
         name = find_handled_failure(undos, &error);
@@ -95,7 +110,8 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
     return rc;
 }
 
-/* Whether the job has received an outcome for every child job, with which it will end the call. */
+/* Whether the job has received an outcome for every child job, with which it will end the call.
+ * `flow` is the id of the children's batch, and `generation` counts how often it was reopened. */
 static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow, int64_t generation)
 {
     jobq__step_key buffer;
@@ -114,7 +130,8 @@ static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow,
     return false;
 }
 
-/* Whether the job will continue its undos, or begin the call again with new child jobs. */
+/* Whether undoing keeps the job from returning to this call. Either it still has undos to run, or
+ * the call itself was undone and will start new child jobs. */
 static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
 {
     const jobq_slice undo = jobq__step_attachment_find(
@@ -123,8 +140,8 @@ static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step 
     return undos->is_requested && (undos->pending > 0 || undo.p);
 }
 
-int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
-                              int64_t generation)
+int jobq__steps_will_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
+                                   int64_t generation)
 {
     jobq_batch batch = {0};
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
@@ -140,7 +157,7 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
         if (!is_this_call || is_ended_by_undos(&undos, &step))
             continue;
         if (jobq__step_has_failed(&step.record))
-            continues = step.record.failed_in_fence != 0; /* the failure was not handled */
+            continues = is_failure_unhandled(&step.record);
         else if (step.record.state != JOBQ_STEP_DONE)
             continues = !has_complete_report(&stored, flow, generation);
     }
@@ -183,6 +200,7 @@ static int find_step(const jobq_attachments *stored, const char *title, jobq__st
                                title);
 }
 
+/* Changes the job's attachments, in as many store calls as that takes. */
 static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
                         jobq_batch *batch)
 {
@@ -198,8 +216,10 @@ static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attach
     return rc;
 }
 
-static int discard(jobq__store *store, const jobq_attachments *stored, const char *title,
-                   bool dry_run)
+/* Discards the steps from the one named `title` on, or all if that is NULL, unless the undos forbid
+ * it. `stored` has the job and its attachments. A job that is not dead is only checked. */
+static int discard_steps(jobq__store *store, const jobq_attachments *stored, const char *title,
+                         bool dry_run)
 {
     const jobq_record *job = stored->out->first;
     const jobq__undos undos = jobq__undos_of(stored->items, stored->item_count);
@@ -235,14 +255,15 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
 {
     jobq_batch batch = {0};
     jobq_attachments stored;
-    int rc = jobq__signal_read_job(store, id, &batch, &stored);
+    int rc = jobq__signal_read_job(store, id, &batch, &stored); /* reads all attachments */
 
-    rc = rc < 0 ? rc : discard(store, &stored, step, dry_run);
+    rc = rc < 0 ? rc : discard_steps(store, &stored, step, dry_run);
     jobq__batch_free(&batch);
     return rc;
 }
 
-/* The first dry run ensures that no step is discarded for a job that cannot be retried. */
+/* Discards the steps and then retries the job. A dry run comes first, so that no step is discarded
+ * for a job that cannot be retried. JOBQ_RETRY_FORCE turns off jobq__steps_check_retry. */
 int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                    const char *step, unsigned flags, int *results)
 {

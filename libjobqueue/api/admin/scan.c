@@ -29,11 +29,13 @@
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 800, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
-/* Done jobs take two stages: the summaries of recent jobs, and then the jobs that are retained. */
-enum { RECENT_STAGE = JOBQ_STATES - 1, STAGES = JOBQ_STATES + 1 };
+/* A stage is an index into one of the two arrays below. JOBQ_DONE appears twice: first for the
+ * summaries (SUMMARY_STAGE), and then for the retained jobs. */
+enum { SUMMARY_STAGE = JOBQ_STATES - 1, STAGES = JOBQ_STATES + 1 };
 static const jobq_state listing_order[STAGES] = {
     JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
-/* An action follows the life of a job, so that it still finds one that moves on meanwhile. */
+/* An action visits the states in the order in which a job passes through them, so that it still
+ * finds a job that advances during the scan. */
 static const jobq_state action_order[STAGES] = {
     JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 
@@ -45,7 +47,8 @@ struct jobq_scan {
     char **names; /* of all queues; loaded when first needed */
     size_t name_count;
     int64_t started_ms, scanned, pages_loaded;
-    bool is_stopped, has_read_history;
+    bool is_stopped; /* by the time budget */
+    bool has_read_history;
     int error;
 
     /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
@@ -68,7 +71,9 @@ static jobq_state current_state(const jobq_scan *scan)
     return (scan->is_for_action ? action_order : listing_order)[scan->stage];
 }
 
-/* The store lists the retrying jobs of all waiting states together, in the stage of the delayed. */
+/* Whether this stage has a waiting state and the filter asks for "retrying" jobs. Those can be
+ * ready, delayed or blocked, but the store returns them as one list. The scan reads it in the stage
+ * of the delayed jobs, and skips the other two. A custom test (`selects`) replaces the filter. */
 static bool lists_retries(const jobq_scan *scan)
 {
     return (JOBQ_STATE_BIT(current_state(scan)) & JOBQ__ANY_WAITING) && !scan->selection.selects &&
@@ -79,11 +84,12 @@ static bool is_selected_stage(const jobq_scan *scan)
 {
     if (lists_retries(scan))
         return current_state(scan) == JOBQ_DELAYED && (scan->selection.states & JOBQ__ANY_WAITING);
-    if (scan->stage == RECENT_STAGE && scan->selection.omits_summaries)
+    if (scan->stage == SUMMARY_STAGE && scan->selection.omits_summaries)
         return false;
     return scan->selection.states & JOBQ_STATE_BIT(current_state(scan));
 }
 
+/* Moves to the start of the first selected stage from `stage` on. */
 static void start_stage(jobq_scan *scan, size_t stage)
 {
     scan->queue[0] = '\0';
@@ -124,9 +130,10 @@ static int parse_cursor(jobq_scan *scan, const char *text)
 static bool iterates_queues(const jobq_scan *scan)
 {
     return !scan->selection.filter.queue && current_state(scan) != JOBQ_DEAD &&
-           scan->stage != RECENT_STAGE;
+           scan->stage != SUMMARY_STAGE;
 }
 
+/* Sets scan->queue to the next name. Returns false after the last one, or on an error. */
 static bool move_to_next_queue(jobq_scan *scan)
 {
     if (scan->options.next_queue)
@@ -159,10 +166,11 @@ void jobq_scan_skip_queue(jobq_scan *scan)
         start_stage(scan, scan->stage + 1);
 }
 
-/* ---- recent jobs ----------------------------------------------------------------------------- */
+/* ---- done jobs ------------------------------------------------------------------------------- */
 
-static int load_recent(jobq_scan *scan)
+static int load_summaries(jobq_scan *scan)
 {
+    /* Read small pages until the scan has seen as many jobs as the caller expects to need. */
     const bool is_short = (size_t)scan->scanned < scan->options.expected;
 
     scan->has_read_history = true;
@@ -170,19 +178,22 @@ static int load_recent(jobq_scan *scan)
                               is_short, &scan->page);
 }
 
-/* Returns 1, 0 for a retained done job whose summary has matched already, or an error code. */
-static int is_new(jobq_scan *scan, const jobq_record *job)
+/* Keeps a retained job from being returned a second time. Returns 0 if its summary matches the
+ * filter, since the previous stage has then returned it. Otherwise returns 1 or an error code. */
+static int is_first_occurrence(jobq_scan *scan, const jobq_record *job)
 {
     jobq__ended_attempt summary;
     int rc = 0;
 
-    if (scan->stage <= RECENT_STAGE || scan->selection.omits_summaries)
+    if (scan->stage <= SUMMARY_STAGE || scan->selection.omits_summaries)
         return 1;
     if (!jobq__slice_equal(scan->summaries.queue, job->queue)) {
         const bool is_first = !scan->summaries.queue.p;
 
         rc = jobq__history_index_load(&scan->summaries, scan->handle, job->queue);
-        if (is_first) /* or a scan that is resumed could spend all its budget on this */
+        /* Restart the time budget once. Otherwise each call could spend all of it on loading the
+         * summaries, and never advance. */
+        if (is_first)
             scan->started_ms = jobq__clock_mono_ms();
     }
     if (rc == 0 && jobq__history_index_find(&scan->summaries, job->id, &summary))
@@ -251,9 +262,9 @@ static int load_page(jobq_scan *scan)
     return rc;
 }
 
-/* The budget applies only after MIN_PAGES store calls, or after FIRST_PAGE jobs and the expected
- * ones. A listing, or a search of a few jobs, is therefore complete even if the store is slow or
- * the process pauses briefly. */
+/* Whether the time budget is used up. It is ignored until the scan has loaded MIN_PAGES pages, or
+ * has seen at least FIRST_PAGE jobs and as many as the caller expects. A listing, or a search of a
+ * few jobs, is therefore complete even if the store is slow or the process pauses briefly. */
 static bool is_out_of_time(const jobq_scan *scan)
 {
     const bool has_enough =
@@ -268,13 +279,15 @@ void jobq__scan_check_budget(jobq_scan *scan)
     scan->is_stopped = is_out_of_time(scan);
 }
 
-/* Takes one step towards the next page that has jobs. */
+/* Called repeatedly while there is no job to test. Each call does one thing: it moves to the next
+ * queue or stage, drops the finished page, stops for lack of time, or loads a page. */
 static void advance_page(jobq_scan *scan)
 {
-    const bool is_at_end =
+    /* The next queue is due after a queue's last page, and before a stage's first queue. */
+    const bool needs_next_queue =
         scan->page ? !jobq_list_next(scan->page) : iterates_queues(scan) && !scan->queue[0];
 
-    if (is_at_end) {
+    if (needs_next_queue) {
         jobq_scan_skip_queue(scan);
     } else if (scan->page) {
         jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
@@ -283,15 +296,16 @@ static void advance_page(jobq_scan *scan)
     } else if (is_out_of_time(scan)) {
         scan->is_stopped = true;
     } else {
-        scan->error = scan->stage == RECENT_STAGE ? load_recent(scan) : load_page(scan);
+        scan->error = scan->stage == SUMMARY_STAGE ? load_summaries(scan) : load_page(scan);
         scan->pages_loaded++;
     }
 }
 
 /* ---- iterating ------------------------------------------------------------------------------- */
 
-/* Returns 1 if the job matches, 0 or an error code. If its arguments are only in a body that the
- * page has omitted, this also loads *whole_out, which the caller must free. */
+/* Returns 1 if the job matches, 0 if not, or an error code. A page may omit large payloads. If the
+ * payload is needed to test an argument, or to show the arguments of a match, this reads the job
+ * again into *whole_out, which the caller must free. */
 static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
 {
     const char *arg = scan->selection.filter.arg;
@@ -313,13 +327,13 @@ static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out
 }
 
 /* Moves past a job of the page, and makes it the current job if it matches. */
-static void visit(jobq_scan *scan, const jobq_info *job)
+static void consume_job(jobq_scan *scan, const jobq_info *job)
 {
     jobq_info *whole = NULL;
     int matches = test_job(scan, job, &whole);
 
     if (matches > 0)
-        matches = is_new(scan, job->record);
+        matches = is_first_occurrence(scan, job->record);
     if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
         write_cursor(scan, scan->before);
@@ -337,7 +351,8 @@ static void visit(jobq_scan *scan, const jobq_info *job)
     scan->scanned++;
 }
 
-/* Dead jobs come newest first, so none after this one can match either. */
+/* Whether the job died before the period that `newer_than` selects. Dead jobs come newest first, so
+ * none after it can match either. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
     return job->state == JOBQ_DEAD && !selection->selects && selection->filter.newer_than_ms &&
@@ -358,11 +373,11 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
         else if (died_before_range(&scan->selection, job->record))
             jobq_scan_skip_queue(scan);
         else
-            visit(scan, job);
+            consume_job(scan, job);
     }
     if (scan->is_for_action)
         return scan->job;
-    if (scan->stage == RECENT_STAGE && !scan->options.prefers_summaries)
+    if (scan->stage == SUMMARY_STAGE && !scan->options.prefers_summaries)
         scan->error = load_retained(scan);
     write_cursor(scan, scan->after);
     scan->job->cursor = scan->after;
@@ -410,6 +425,8 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
 {
     const int rc = scan->error;
 
+    /* If the caller stops while it has a job, that job counts as unread, and the cursor repeats
+     * it. */
     if (result_out) {
         *result_out = (jobq_scan_result){.scanned = scan->scanned - (scan->job != NULL),
                                          .has_read_history = scan->has_read_history};

@@ -8,11 +8,12 @@
 
 #include "api/admin/filter.h"
 
-/* Like jobq_scan_start. A scan for an action visits the states in another order, and reads its
- * pages with jobq__list_read. */
+/* Like jobq_scan_start, but takes a parsed filter. With `is_for_action`, the scan visits the states
+ * in the order of a job's life, so as not to miss one that advances, and leaves out the details
+ * that are only for display. Returns 0 or an error code. */
 int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                     const jobq_scan_options *options, bool is_for_action, jobq_scan **scan_out);
-/* If the budget is used up, ends the scan after the current job rather than after its page. */
+/* If its time is used up, ends the scan after the current job rather than after its page. */
 void jobq__scan_check_budget(jobq_scan *scan);
 
 #endif

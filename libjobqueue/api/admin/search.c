@@ -21,28 +21,35 @@
 #include "util/str.h"
 #include "util/words.h"
 
-/* With these, an email address, a host name, a date, a decimal or a UUID is one word. */
+/* Characters that do not end a word if they are inside it. An email address, a host name, a date, a
+ * decimal or a UUID is thus one word. */
 #define JOINERS ".-+@"
 /* In the name of a job or class, a dot separates words. */
 #define NAME_JOINERS "-+@"
 
 enum {
-    MAX_NESTING = 6,
+    MAX_NESTING = 6, /* encodings within encodings; deeper ones are searched as plain bytes */
     SHORT_NUMBER_DIGITS = 5,
-    MIN_BASE64_BYTES = 16,
-    OPAQUE_BASE64_BYTES = 1024 /* such as an attachment, in which any short word occurs by chance */
+    MIN_BASE64_BYTES = 16, /* a shorter string is not taken for Base64 */
+    /* From this size on, Base64 is not also searched as text, since short words occur by chance. */
+    OPAQUE_BASE64_BYTES = 1024
 };
+/* Opcodes of Python's pickle format. */
 enum { PICKLE_PROTOCOL = 0x80, PICKLE_SHORT_STRING = 0x8c, PICKLE_MEMOIZE = 0x94 };
 
 typedef struct {
-    const char *text;
-    /* Envelopes and stack traces are not searched for a short number, because they have many of
-     * their own: time limits, counters and line numbers. */
+    const char *text; /* the words to find */
+    /* A short number is not searched for in stack traces or in an "envelope", the data that a
+     * framework wraps around the arguments. They are full of time limits, counters and line
+     * numbers. */
     bool is_short_number;
     int nesting;
-    int result; /* 1 or an error code makes all functions return at once */
+    /* 0 = not found yet, 1 = found, or an error code. The search_* functions leave their result
+     * here, and search no further once it is not 0. */
+    int result;
 } word_search;
 
+/* Whether the text has only punctuation and a few digits, such as 42 or [1, 2]. */
 static bool is_short_number(const char *text)
 {
     size_t digits = 0;
@@ -55,7 +62,7 @@ static bool is_short_number(const char *text)
     return digits <= SHORT_NUMBER_DIGITS;
 }
 
-/* A URL has an address as ada%40example.com. */
+/* Searches the bytes after decoding %XX, because a URL has ada@example.com as ada%40example.com. */
 static void search_percent_encoded(word_search *search, const char *bytes, size_t n)
 {
     jobq__buf decoded = {0};
@@ -122,7 +129,8 @@ static bool is_pickle(const char *bytes, size_t n)
     return (unsigned char)*bytes == PICKLE_PROTOCOL && bytes[n - 1] == '.';
 }
 
-/* Symfony applies addslashes() to a serialized message. Returns the new length. */
+/* Symfony applies addslashes() to a serialized message. If the first quote is escaped, this
+ * reverses that in place. Returns the new length. */
 static size_t strip_slashes(char *bytes, size_t n)
 {
     const char *quote = memchr(bytes, '"', n);
@@ -141,7 +149,8 @@ static size_t strip_slashes(char *bytes, size_t n)
     return length;
 }
 
-/* The byte that has the length of a pickled string could pass for the string's first letter. */
+/* A short pickled string is an opcode, a length byte, the text and PICKLE_MEMOIZE. This zeroes the
+ * bytes on both sides of the text, which could otherwise pass for letters of its words. */
 static void clear_pickled_lengths(unsigned char *bytes, size_t n)
 {
     for (size_t i = 0; i + 2 < n; i++) {
@@ -154,8 +163,9 @@ static void clear_pickled_lengths(unsigned char *bytes, size_t n)
     }
 }
 
-/* Returns false if the bytes are in none of the known encodings. Otherwise it may change them. */
-static bool search_encoded(word_search *search, char *bytes, size_t n)
+/* Searches bytes that are in one of the known encodings, and may overwrite them. Returns whether it
+ * recognised the encoding, not whether it found the words. */
+static bool search_if_encoded(word_search *search, char *bytes, size_t n)
 {
     if (is_json(bytes, n)) {
         search_value(search, JOBQ_FORMAT_JSON, bytes, n);
@@ -172,7 +182,8 @@ static bool search_encoded(word_search *search, char *bytes, size_t n)
     return true;
 }
 
-static void search_string(word_search *search, const char *bytes, size_t n)
+/* Searches a string that may be plain text, an encoded value, or such a value in Base64. */
+static void decode_and_search(word_search *search, const char *bytes, size_t n)
 {
     size_t decoded_n;
     char *copy;
@@ -192,10 +203,10 @@ static void search_string(word_search *search, const char *bytes, size_t n)
 
     search->nesting++;
     if (n >= MIN_BASE64_BYTES && jobq__base64_decode(copy, bytes, n, &decoded_n)) {
-        search_encoded(search, copy, decoded_n);
+        search_if_encoded(search, copy, decoded_n);
         if (n < OPAQUE_BASE64_BYTES)
             search_bytes(search, bytes, n);
-    } else if (!search_encoded(search, memcpy(copy, bytes, n), n)) {
+    } else if (!search_if_encoded(search, memcpy(copy, bytes, n), n)) {
         search_bytes(search, bytes, n);
     }
     search->nesting--;
@@ -209,7 +220,7 @@ static void search_token(word_search *search, const jobq_token *token)
     char digits[24] = "";
 
     if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
-        search_string(search, token->as.text.p, token->as.text.n);
+        decode_and_search(search, token->as.text.p, token->as.text.n);
     else if (token->kind == JOBQ_INT)
         snprintf(digits, sizeof(digits), "%" PRId64, token->as.integer);
     else if (token->kind == JOBQ_UINT)
@@ -217,7 +228,8 @@ static void search_token(word_search *search, const jobq_token *token)
     search_text(search, digits);
 }
 
-/* A corrupt value is searched up to the first error. */
+/* Searches the strings and integers of a JSON or MessagePack value. A corrupt value is searched up
+ * to the first error. */
 static void search_value(word_search *search, int format, const void *bytes, size_t n)
 {
     jobq_reader *reader;
@@ -234,7 +246,7 @@ static void search_value(word_search *search, int format, const void *bytes, siz
             search_token(search, &token);
     }
 
-    /* Text such as "customer":42 spans several tokens. */
+    /* Text such as "customer":42 spans several tokens, so also search the whole value as JSON. */
     if (rc == 0 && strpbrk(search->text, "\"[]{},")) {
         rc = jobq_payload_to_json(format, bytes, n, &json, &n);
         if (rc == 0)
@@ -255,7 +267,8 @@ static void search_error(word_search *search, const char *message, const char *t
         search_text(search, trace);
 }
 
-/* Only a whole id matches, or erasing customer 42 would delete the jobs of process 42. */
+/* Compares the text with the ids (host:pid:random) of the job's workers. Only a whole id matches,
+ * or erasing customer 42 would delete the jobs of process 42. */
 static void search_workers(word_search *search, const jobq_info *job)
 {
     jobq_attempt attempt;
@@ -267,7 +280,7 @@ static void search_workers(word_search *search, const jobq_info *job)
         search->result = attempt.worker && strcmp(attempt.worker, search->text) == 0;
 }
 
-/* These are the fields that `hide_payloads` does not hide. */
+/* Searches the fields that a user may see even with `hide_payloads`. */
 static void search_labels(word_search *search, const jobq_info *job)
 {
     static const jobq_info_text_field fields[] = {JOBQ_INFO_ID, JOBQ_INFO_GROUP, JOBQ_INFO_UNIQUE};
@@ -291,14 +304,15 @@ static void search_input(word_search *search, const jobq_info *job)
     int format;
     const void *body = jobq_info_visible_body(job, &n, &format);
 
-    if (n == 0 /* a summary */ || (search->is_short_number && jobq__info_has_envelope(job))) {
+    /* Search only the arguments if a done job has no payload any more, or to avoid the envelope. */
+    if (n == 0 || (search->is_short_number && jobq__info_has_envelope(job))) {
         body = jobq_info_arguments(job, &n);
         format = JOBQ_FORMAT_MSGPACK;
     }
     search_value(search, format, body, n);
     for (size_t i = 0; jobq_info_context(job, i, &key, &key_n, &value, &n); i++) {
         search_bytes(search, key, key_n);
-        search_string(search, value, n);
+        decode_and_search(search, value, n);
     }
     search_bytes(search, job->header.flow.key.p, job->header.flow.key.n);
 }
@@ -332,22 +346,25 @@ static void search_step(word_search *search, jobq_step step)
     search_error(search, step.error_message, step.error_trace);
 }
 
+/* Searches one of the key-value pairs that are stored with a job. It may hold the outcomes of child
+ * jobs (a report), a signal that was sent to the job, or the outcome of a step (a named part of the
+ * handler) or of its compensation (an undo). */
 static void search_attachment(word_search *search, jobq_kv item)
 {
     jobq__step_record record;
     const char *name = NULL;
     int64_t number;
-    const char letter = jobq__step_key_parse(item.key, &name, &number);
+    const char key_type = jobq__step_key_parse(item.key, &name, &number);
 
-    if (letter == JOBQ__KEY_REPORT) {
+    if (key_type == JOBQ__KEY_REPORT) {
         for (jobq__decoder in = jobq__record_open(item.value); in.n > 0 && !in.failed;)
             search_step(search, jobq__child_outcome_decode(&in));
-    } else if ((letter == JOBQ__KEY_STEP || letter == JOBQ__KEY_SIGNAL ||
-                letter == JOBQ__KEY_UNDO || letter == JOBQ__KEY_DISCARDED) &&
+    } else if ((key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_SIGNAL ||
+                key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_DISCARDED) &&
                jobq__step_record_decode(item.value, &record)) {
         jobq_step step = jobq__step_of_record(&record);
 
-        step.value = record.value; /* a failed step still has its checkpoint */
+        step.value = record.value; /* include the progress that a failed step has saved */
         search_text(search, name);
         search_step(search, step);
     }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the job or flow that a user has named by the end of its id, as listings print it
- * (jobqueue/sys/short_id.h). No store has an index of suffixes, so this reads the ids of all jobs
- * and flows.
+ * Finds the job or flow (a chain, batch or graph) that a user has named by a "short id", the start
+ * or the end of its UUID. No store has an index for that, so this reads the ids of all jobs and
+ * flows. A flow's id begins with "flow~", which the user may omit.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/short_id.h>
@@ -28,7 +28,8 @@ typedef struct {
     size_t count;
 } resolution;
 
-/* A job is seen twice if it changes its state, or is retained and has a summary. */
+/* Adds a matching id, unless it is known already. A job is seen twice if it changes its state
+ * during the scan, or is both stored and in the history of done jobs. */
 static void add_candidate(resolution *lookup, const char *id)
 {
     for (size_t i = 0; i < lookup->count; i++)
@@ -48,6 +49,7 @@ static int check_deadline(const resolution *lookup)
                            lookup->text);
 }
 
+/* Returns 1 for a match, 0 otherwise, or an error code that ends the scan once the time is up. */
 static int select_job(void *context, const jobq_info *job)
 {
     const resolution *lookup = context;
@@ -61,6 +63,7 @@ static int add_jobs(resolution *lookup)
         .states = JOBQ_ANY_STATE, .needs_only_ids = true, .selects = select_job, .context = lookup};
     const jobq_info *job;
     jobq_scan *scan;
+    /* A scan "for an action" changes nothing. It only omits the details that are for display. */
     const int rc = jobq__scan_open(lookup->queue, &selection, &(jobq_scan_options){0},
                                    /* is_for_action */ true, &scan);
 
@@ -75,6 +78,7 @@ static int add_flows(resolution *lookup)
 {
     jobq_flow_status *page = jobq__zalloc(FLOWS_PER_PAGE * sizeof(*page));
     char after[JOBQ_FLOW_ID_SIZE] = "";
+    /* The size of the last page, or an error code. After a full page, more flows may follow. */
     int count = page ? FLOWS_PER_PAGE : jobq__error_nomem();
 
     while (count == FLOWS_PER_PAGE && lookup->count < MAX_CANDIDATES) {
@@ -110,6 +114,7 @@ static int fail_as_ambiguous(resolution *lookup)
                                lookup->count == MAX_CANDIDATES ? ", and perhaps more" : "");
 }
 
+/* Returns 1 after writing the whole id, 0 if `text` is to be used as it is, or an error code. */
 int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms,
                           char id_out[JOBQ_ID_SIZE])
 {
@@ -123,12 +128,13 @@ int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms
     jobq__error_clear();
     if (!jobq_id_is_short(text))
         return 0;
+    /* A job that has exactly this id takes precedence. */
     rc = jobq_queue_find_within(queue, /* name */ NULL, text, budget_ms, &exact);
     jobq_info_free(exact);
     if (rc != JOBQ_ENOTFOUND)
         return rc;
 
-    rc = tilde ? 0 : add_jobs(&lookup);
+    rc = tilde ? 0 : add_jobs(&lookup); /* with "flow~", it can only be a flow */
     if (rc < 0)
         return rc;
     rc = add_flows(&lookup);

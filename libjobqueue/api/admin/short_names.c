@@ -20,11 +20,13 @@ enum { SAMPLE_SIZE = 1000, MAX_CANDIDATES = 8, DAY_MINUTES = 24 * 60 };
 typedef struct {
     jobq_queue *handle;
     jobq_name_lookup lookup;
-    bool is_exact, has_skipped_jobs;
+    bool is_exact;         /* the given name has turned out to be a full name */
+    bool has_skipped_jobs; /* read_jobs has reached its limit */
     char candidates[MAX_CANDIDATES][JOBQ_JOB_NAME_SIZE];
     size_t count;
 } name_search;
 
+/* Returns the part after the last dot or backslash, without a prefix such as "laravel:". */
 static const char *short_name(const char *name)
 {
     name = jobq_display_name(name);
@@ -33,7 +35,8 @@ static const char *short_name(const char *name)
     return name;
 }
 
-static void consider(name_search *search, const char *name)
+/* Adds a full name, which may be NULL, to the candidates if its short form is the given name. */
+static void add_if_matching(name_search *search, const char *name)
 {
     if (!name || strcmp(short_name(name), search->lookup.name) != 0)
         return;
@@ -48,6 +51,7 @@ static void consider(name_search *search, const char *name)
 
 /* ---- sources of names ------------------------------------------------------------------------ */
 
+/* Workers list their handlers as "NAME@VERSION". */
 static int read_handlers(name_search *search)
 {
     jobq_workers *workers = NULL;
@@ -61,7 +65,7 @@ static int read_handlers(name_search *search)
 
             jobq__format(name, sizeof(name), "%.*s", version ? (int)(version - *handler) : 0,
                          *handler);
-            consider(search, name);
+            add_if_matching(search, name);
         }
     jobq_workers_free(workers);
     return rc;
@@ -78,11 +82,12 @@ static int read_metrics(name_search *search)
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count; i++)
-        consider(search, list[i].name);
+        add_if_matching(search, list[i].name);
     jobq_name_metrics_free(list);
     return 0;
 }
 
+/* Reads the job names to which pauses or limits apply. Both are listed as jobq_limits. */
 static int read_rules(name_search *search,
                       int (*list)(jobq_queue *, const char *, size_t, jobq_limits **))
 {
@@ -91,7 +96,7 @@ static int read_rules(name_search *search,
     const int rc = list(search->handle, queue, queue ? strlen(queue) : 0, &rules);
 
     for (size_t i = 0; i < jobq_limits_count(rules); i++)
-        consider(search, jobq_limits_get(rules, i)->name);
+        add_if_matching(search, jobq_limits_get(rules, i)->name);
     jobq_limits_free(rules);
     return rc;
 }
@@ -106,12 +111,15 @@ static int read_limits(name_search *search)
     return read_rules(search, jobq_queue_limits);
 }
 
-/* Reads up to `limit` jobs of each queue and state. All queues' finished jobs are one list. */
+/* Reads the names of up to `limit` jobs from each of the store's lists. There is a list for each
+ * state and queue, except that the done jobs of all queues count as one, and so do the dead
+ * jobs. */
 static int read_jobs(name_search *search, int64_t limit)
 {
     const jobq__selection selection = {
         .filter.queue = search->lookup.queue, .states = JOBQ_ANY_STATE, .needs_only_ids = true};
     const jobq_scan_options options = {.budget_ms = search->lookup.budget_ms};
+    /* "STATE,QUEUE" of this job and of the previous one. A change restarts the count. */
     char list[JOBQ_SCAN_QUEUE_SIZE + 2], previous[sizeof(list)] = "";
     const jobq_info *job;
     int64_t count = 0;
@@ -125,7 +133,7 @@ static int read_jobs(name_search *search, int64_t limit)
         const int state = (int)jobq_info_number(job, JOBQ_INFO_STATE);
         const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
 
-        consider(search, jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+        add_if_matching(search, jobq_info_text(job, JOBQ_INFO_NAME, NULL));
         jobq__format(list, sizeof(list), "%d,%s", state,
                      is_finished ? "" : jobq_info_text(job, JOBQ_INFO_QUEUE, NULL));
         count = strcmp(list, previous) == 0 ? count + 1 : 1;
@@ -143,8 +151,10 @@ static int read_first_jobs(name_search *search)
     return read_jobs(search, SAMPLE_SIZE);
 }
 
-/* An action cannot be taken back, so it must not overlook a job that has exactly this name. */
-static int read_remaining_jobs(name_search *search)
+/* Reads all jobs if the sample was incomplete and nothing has matched. It also does so for an
+ * action such as deleting, which cannot be taken back and must not overlook a job with exactly this
+ * name. */
+static int read_all_jobs_if_needed(name_search *search)
 {
     const bool is_needed = search->count == 0 || search->lookup.use == JOBQ_NAME_FOR_ACTION;
 
@@ -155,7 +165,7 @@ static int read_sources(name_search *search)
 {
     static int (*const sources[])(name_search *) = {read_handlers, read_first_jobs,
                                                     read_metrics,  read_pauses,
-                                                    read_limits,   read_remaining_jobs};
+                                                    read_limits,   read_all_jobs_if_needed};
     int rc = 0;
 
     if (search->lookup.use == JOBQ_NAME_FOR_RESUME)
@@ -176,6 +186,8 @@ static const char *candidate_at(void *context, size_t i)
     return i < search->count ? search->candidates[i] : NULL;
 }
 
+/* Returns 1 after writing the full name, 0 if the given name is to be used as it is, or an error
+ * code. */
 int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
                             char name_out[JOBQ_JOB_NAME_SIZE])
 {
@@ -185,7 +197,7 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
     int rc;
 
     jobq__error_clear();
-    if (short_name(name) != name)
+    if (short_name(name) != name) /* it has a namespace or prefix already */
         return 0;
     if (jobq__check_name(name, strlen(name)) < 0 ||
         (lookup->queue && jobq__check_queue(lookup->queue, strlen(lookup->queue)) < 0))

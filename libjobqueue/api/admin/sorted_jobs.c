@@ -14,10 +14,10 @@
 enum { MAX_PAGE_BYTES = 128 << 20 }; /* of all pages that are kept */
 
 typedef struct {
-    int64_t pushed_at_ms, sequence;
+    int64_t pushed_at_ms, sequence; /* the latter orders the pushes of one millisecond */
     jobq_slice id;
     const jobq_record *record; /* NULL if its page was not kept */
-    bool goes_first;           /* saved here because jobq__store_find does not return it */
+    bool goes_first;           /* it was put at the front; jobq__store_find does not return this */
 } sort_entry;
 
 static size_t estimate_bytes(const jobq_batch *page)
@@ -29,14 +29,17 @@ static size_t estimate_bytes(const jobq_batch *page)
     return bytes;
 }
 
-/* If the clock has stepped back, a blocked job has the due time of the job before it, but an
- * earlier enqueue time. It must stay behind that job. */
-static int64_t find_push_time(jobq__sorted_jobs *jobs, const jobq_record *job)
+/* Returns the time by which to sort the job, and remembers the job in jobs->last.
+ *
+ * This is its enqueue time, unless the store's clock was set back between two pushes to a group.
+ * The second job then has the earlier enqueue time, but the same due time and a higher sequence
+ * number. It gets the first job's time, so that it stays behind that job. */
+static int64_t next_sort_time(jobq__sorted_jobs *jobs, const jobq_record *job)
 {
-    const bool follows = job->state == JOBQ_BLOCKED && job->sequence > jobs->last.sequence &&
-                         job->available_at_ms == jobs->last.available_at_ms;
+    const bool follows_last = job->state == JOBQ_BLOCKED && job->sequence > jobs->last.sequence &&
+                              job->available_at_ms == jobs->last.available_at_ms;
 
-    if (!follows || job->enqueued_at_ms > jobs->last.pushed_at_ms)
+    if (!follows_last || job->enqueued_at_ms > jobs->last.pushed_at_ms)
         jobs->last.pushed_at_ms = job->enqueued_at_ms;
     jobs->last.available_at_ms = job->available_at_ms;
     jobs->last.sequence = job->sequence;
@@ -56,10 +59,12 @@ int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
 
         if (!is_selected(job))
             continue;
-        entry.pushed_at_ms = find_push_time(jobs, job);
+        entry.pushed_at_ms = next_sort_time(jobs, job);
         jobs->entries.failed |= !jobq__batch_copy_slice(&jobs->ids, &entry.id, job->id);
         jobq__buf_add(&jobs->entries, &entry, sizeof(entry));
     }
+
+    /* If new entries point into the page, take over its memory. */
     if (keeps_page && jobs->entries.n > old_size) {
         jobq__buf_add(&jobs->pages, page, sizeof(*page));
         if (jobs->pages.failed)
@@ -81,6 +86,7 @@ static int compare_entries(const void *left, const void *right)
     return jobq__slice_compare(a->id, b->id);
 }
 
+/* Appends the entry's job to `out`. A job that must be read again is left out if it is gone. */
 static int append_job(const jobq__sorted_jobs *jobs, const sort_entry *entry, jobq_batch *out)
 {
     if (!entry->record) {
@@ -108,8 +114,9 @@ int jobq__sorted_jobs_next(jobq__sorted_jobs *jobs, size_t limit, jobq_batch *ou
     jobq__batch_reset(out);
     while (rc == 0 && jobs->position < count && out->count < limit) {
         const sort_entry *entry = &entries[jobs->position++];
+        const bool is_duplicate = entry != entries && compare_entries(entry - 1, entry) == 0;
 
-        if (entry == entries || compare_entries(entry - 1, entry) != 0)
+        if (!is_duplicate)
             rc = append_job(jobs, entry, out);
     }
     return rc;

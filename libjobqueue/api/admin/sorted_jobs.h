@@ -12,9 +12,11 @@
 typedef struct {
     jobq__store *store;
     jobq_slice queue;
-    jobq__buf entries, pages; /* arrays; `pages` has the batches that are kept */
-    jobq_batch ids;
-    size_t page_bytes, position;
+    jobq__buf entries; /* an array with the id and sort key of each job */
+    jobq__buf pages;   /* an array of jobq_batch: the pages that stay in memory */
+    jobq_batch ids;    /* the memory of the entries' ids */
+    size_t page_bytes; /* the estimated size of `pages` */
+    size_t position;   /* the index of the next entry to return */
     struct {
         int64_t pushed_at_ms, available_at_ms, sequence;
     } last; /* the job that was added last */

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads queue sizes, per-minute metrics and the list of queues.
+ *
+ * A push that an application has committed in its own transaction may be "deferred": recorded, but
+ * not yet stored as a job. jobq__deferred_apply stores such jobs, so that they are counted.
  */
 #include <jobqueue/control.h>
 
@@ -26,7 +29,7 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     values_out[JOBQ_STAT_DELAYED] = counts.delayed;
     values_out[JOBQ_STAT_BLOCKED] = counts.blocked;
     values_out[JOBQ_STAT_RESERVED] = counts.reserved;
-    values_out[JOBQ_STAT_DEAD] = counts.dead - counts.cancelled;
+    values_out[JOBQ_STAT_DEAD] = counts.dead - counts.cancelled; /* a store counts both as dead */
     values_out[JOBQ_STAT_CANCELLED] = counts.cancelled;
     values_out[JOBQ_STAT_RETRYING] = counts.retrying;
     values_out[JOBQ_STAT_TOTAL] =
@@ -34,6 +37,9 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     values_out[JOBQ_STAT_CAPACITY] = counts.capacity;
     values_out[JOBQ_STAT_BACKLOG] =
         counts.ready + counts.delayed + counts.blocked + counts.reserved;
+
+    /* The age is -1 if no job is ready. Only workers make blocked jobs ready, so in a queue without
+     * a worker ("unserved"), the age of the first blocked job counts too. */
     values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
         counts.ready && counts.oldest_ready_at_ms ? counts.now_ms - counts.oldest_ready_at_ms : -1;
     rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &counts,
@@ -58,8 +64,9 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-/* A minute has more counters than fit into one entry of the store's activity log. It is therefore
- * split into several entries, whose one-byte label is the number of the part. */
+/* Copies the counters of one entry of the activity log, the store's time series, into `minute`. A
+ * minute has more counters than fit into one entry. It is therefore split into several, whose
+ * one-byte label is the number of the part. */
 static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
 {
     minute->at_ms = entry->at_ms;
@@ -79,7 +86,8 @@ static bool is_last_of_minute(const jobq_activity *entry)
     return !entry->next || entry->next->at_ms != entry->at_ms;
 }
 
-/* The entries are newest first, and the list is oldest first. */
+/* Builds an array with one element per minute, oldest first. The entries are newest first, so it is
+ * filled from the end. */
 static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, size_t *count_out)
 {
     jobq_metrics *list;
@@ -105,11 +113,12 @@ static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, s
 int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
                        jobq_metrics **list_out, size_t *count_out)
 {
+    /* A range's `weight` limits how much is read. This is more than the longest period has. */
+    const int64_t all_entries = (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS;
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ_ACTIVITY_METRICS,
                                  .queue = jobq__slice(name, n),
-                                 .weight =
-                                     (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS, /* no limit */
+                                 .weight = all_entries,
                                  .out = &batch};
     int64_t now_ms;
     int rc;
@@ -136,7 +145,8 @@ void jobq_metrics_free(jobq_metrics *list)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-/* Leaves out invalid names, which no other function accepts. The doctor reports them. */
+/* Copies the listed queue names into a new array. It leaves out invalid ones, which no other
+ * function accepts; "jobqueue doctor" reports those. */
 static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_out)
 {
     char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
@@ -175,6 +185,7 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     return rc;
 }
 
+/* Lists the queues that have flows (chains, batches and graphs), or those that have schedules. */
 int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
                            size_t *count_out)
 {

@@ -4,6 +4,10 @@
  * is first resolved to a "target": a host, or a worker's whole id. The request is then stored like
  * the pause of a queue whose name is a prefix plus the target (core/pauses.h), so workers learn of
  * it as they do of any pause.
+ *
+ * A worker's id is "host:pid:random". A target "covers" all workers of that host, or the worker
+ * with that id and those of the same "instance", such as the one with which its supervisor replaces
+ * it.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -14,18 +18,20 @@
 
 enum {
     MAX_TARGET_BYTES = 120, /* with its prefix, it must fit in place of a queue's name */
-    /* An inline worker reads the request only after its current job. */
+    /* A stop request lasts this long, because a worker that runs jobs in its own process reads it
+     * only after its current job. */
     STOP_TTL_MS = 24 * 60 * 60 * 1000
 };
 
 typedef struct {
-    jobq_workers *workers;
-    jobq_limits *pauses;
-    const char *target; /* a host, or a whole id */
+    jobq_workers *workers; /* all live workers */
+    jobq_limits *pauses;   /* all pauses of workers and hosts */
+    const char *target;    /* a host or a whole id; NULL until one has matched */
 } worker_selection;
 
-/* Makes the worker with this id, or its host, the target if `text` names it. */
-static int consider_worker(worker_selection *selection, const char *id, const char *text)
+/* Makes the worker with this id, or its host, the target if `text` names it. Fails if `text` has
+ * already matched a different target. */
+static int match_worker(worker_selection *selection, const char *id, const char *text)
 {
     if (!jobq__id_matches_worker(id, text) ||
         (selection->target && jobq__target_covers(selection->target, id)))
@@ -37,20 +43,21 @@ static int consider_worker(worker_selection *selection, const char *id, const ch
     return 0;
 }
 
-/* A pause outlasts its workers, so `text` may also name one of those. A worker that has replaced a
- * paused one gets the target of that pause. */
-static int consider_pauses(worker_selection *selection, const char *text)
+/* Matches `text` against the stored pauses, after the live workers. A pause outlasts its worker, so
+ * `text` may name one that has exited. If it names the replacement of a paused worker, the target
+ * becomes the old id, under which the pause is stored. */
+static int match_pauses(worker_selection *selection, const char *text)
 {
-    const bool is_live = selection->target != NULL;
+    const bool has_live_match = selection->target != NULL;
     const jobq_limit *pause;
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(selection->pauses, i)) != NULL; i++) {
         if (strcmp(pause->worker, text) == 0 ||
-            (is_live && jobq__id_is_same_instance(pause->worker, selection->target)))
+            (has_live_match && jobq__id_is_same_instance(pause->worker, selection->target)))
             selection->target = pause->worker;
-        else if (!is_live && strchr(pause->worker, ':'))
-            rc = consider_worker(selection, pause->worker, text);
+        else if (!has_live_match && strchr(pause->worker, ':')) /* an id, not a host */
+            rc = match_worker(selection, pause->worker, text);
     }
     return rc;
 }
@@ -63,7 +70,8 @@ static int fail_no_worker(const char *text)
     return JOBQ_ENOTFOUND;
 }
 
-/* The caller frees the selection, also after an error. */
+/* Loads the workers and pauses, and resolves `text` to the target. The caller frees the selection,
+ * also after an error. */
 static int select_target(jobq_queue *queue, const char *text, worker_selection *selection)
 {
     int rc;
@@ -77,8 +85,8 @@ static int select_target(jobq_queue *queue, const char *text, worker_selection *
     rc = jobq_queue_workers(queue, &selection->workers);
     rc = rc < 0 ? rc : jobq_queue_paused_workers(queue, &selection->pauses);
     for (size_t i = 0; rc == 0 && i < jobq_workers_count(selection->workers); i++)
-        rc = consider_worker(selection, jobq_workers_get(selection->workers, i)->id, text);
-    rc = rc < 0 ? rc : consider_pauses(selection, text);
+        rc = match_worker(selection, jobq_workers_get(selection->workers, i)->id, text);
+    rc = rc < 0 ? rc : match_pauses(selection, text);
     return rc < 0 || selection->target ? rc : fail_no_worker(text);
 }
 
@@ -120,7 +128,7 @@ int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_m
     return rc;
 }
 
-/* Whether the pause of `other` holds one of the selected workers. */
+/* Whether the target `other` covers a live worker that the selected target covers too. */
 static bool overlaps(const worker_selection *selection, const char *other)
 {
     const jobq_worker_info *worker;
@@ -132,6 +140,8 @@ static bool overlaps(const worker_selection *selection, const char *other)
     return false;
 }
 
+/* Removes the target's own pause. Fails with JOBQ_EINCOMPLETE if another pause still applies, such
+ * as that of the worker's host, and otherwise with JOBQ_ENOTFOUND if it was not paused. */
 static int resume_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_limit *pause, *own = NULL, *other = NULL;
@@ -166,7 +176,8 @@ int jobq_queue_resume_worker(jobq_queue *queue, const char *worker)
     return rc;
 }
 
-/* Each worker gets its own request, so that those which start on the host later are unaffected. */
+/* Asks the covered workers to stop, and returns their number or an error code. Each gets its own
+ * request, so that workers that start on the host later are unaffected. */
 static int stop_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_control request = {.action = JOBQ_CONTROL_PAUSE, .ttl_ms = STOP_TTL_MS};
