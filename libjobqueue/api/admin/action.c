@@ -5,6 +5,14 @@
  *
  * This file decides which job states the action covers, and rejects options that contradict each
  * other. The jobs are then changed by retry.c, remove.c, erase.c, delete.c or move.c.
+ *
+ * Sets of states are bit masks. RESERVED is the state that users call "running", a DEAD job has
+ * failed for good or was cancelled, and ANY_WAITING is ready, delayed or blocked (held back by a
+ * limit or pause). Three options of an action restrict the states:
+ *
+ * - `hard`: a cancellation interrupts a running job, instead of asking it to stop.
+ * - `fresh`: a retry discards the job's steps, the stored results of parts of its handler.
+ * - `step`: a retry runs the job again from the step with this name.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -93,6 +101,7 @@ static unsigned default_states(const jobq_action *action)
     return JOBQ__ONLY_DEAD | JOBQ__ONLY_DONE;
 }
 
+/* Applies the rules by which an action selects other jobs than a listing with the same filter. */
 static void adjust_selection(const jobq_action *action, jobq__selection *selection)
 {
     const jobq_filter *filter = &selection->filter;
@@ -105,14 +114,16 @@ static void adjust_selection(const jobq_action *action, jobq__selection *selecti
     if (action->kind == JOBQ_ACTION_RETRY && jobq__filter_selects_retries(filter))
         selection->states = JOBQ__ONLY_DELAYED;
 
-    /* By default, a deletion covers dead jobs whatever the reason of their death. Cancelled jobs
-     * would otherwise never be pruned. */
+    /* A selection of dead jobs normally leaves out the cancelled ones, which would then never be
+     * pruned. A deletion includes them, unless the user names a state, a reason of death or a
+     * particular error (`key`). */
     if (action->kind == JOBQ_ACTION_DELETE && !filter->state && !filter->reason && !filter->key)
-        selection->reason = 0;
+        selection->reason = 0; /* any reason */
 }
 
 /* Converts the user's filter to a selection (its parsed form), and checks it against the action. */
-static int select_jobs(const jobq_filter *filter, const jobq_action *action, jobq__selection *out)
+static int build_selection(const jobq_filter *filter, const jobq_action *action,
+                           jobq__selection *out)
 {
     const int rc = jobq__selection_parse(filter, default_states(action), out);
     const char *error;
@@ -137,7 +148,7 @@ static int select_jobs(const jobq_filter *filter, const jobq_action *action, job
 
 /* ---- applying -------------------------------------------------------------------------------- */
 
-/* A job may end at any moment, so an id that has nothing to cancel is no error. */
+/* Cancels each listed job. A job may end at any moment, so an id that is not found is no error. */
 static int cancel_ids(jobq_queue *queue, jobq_action *action)
 {
     for (size_t i = 0; i < action->id_count; i++) {
@@ -186,7 +197,8 @@ static int apply_to_ids(jobq__action_run *run)
 /* Limits the action to the jobs pushed until now, so that it ends even while more are pushed. */
 static int set_cutoff_time(jobq_queue *queue, const char *queue_name, jobq_action *action)
 {
-    /* Pushes that the store has accepted but not yet applied must come before the cutoff. */
+    /* Jobs that applications have pushed in their own database transactions are enqueued with a
+     * delay. Enqueue them now, so that they come before the cutoff. */
     int rc = jobq__deferred_apply(queue->store, jobq__slice_text(queue_name));
 
     if (rc >= 0)
@@ -226,7 +238,7 @@ static int apply_to_matches(jobq__action_run *run)
 int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action)
 {
     jobq__action_run run = {.queue = queue, .action = action, .started_ms = jobq__clock_mono_ms()};
-    const int rc = select_jobs(filter, action, &run.selection);
+    const int rc = build_selection(filter, action, &run.selection);
 
     action->affected = action->skipped = action->scan.scanned = 0;
     action->skip_reason[0] = action->conflict_id[0] = '\0';

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The budget, cursor and report of an action by filter (see action_run.h).
+ * Helpers for an "action", which retries, cancels, deletes or moves the jobs that match an
+ * operator's filter (action.c). They iterate over the jobs, count them, and collect the reasons why
+ * some were skipped.
  *
- * An action retries, cancels, deletes or moves the jobs that an operator has selected (action.c).
- * Its budget limits the work of one call, and its cursor lets the next call continue.
+ * An action may have a time limit, its "budget". When that is used up, the action returns a cursor,
+ * with which the next call continues.
  */
 #include "api/admin/action_run.h"
 
@@ -97,6 +99,7 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
                       int (*visit)(void *context, const jobq_info *job), void *context)
 {
     const int64_t left_ms = remaining_ms(run);
+    /* Only an erasure (the deletion of one person's data) needs whole payloads. */
     jobq_scan_options options = {.after = *cursor ? cursor : NULL,
                                  .omits_payloads = !run->is_erasure};
     jobq_scan_result result;
@@ -105,17 +108,18 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
     int rc, scan_rc;
 
     if (has_budget && run->action->budget_ms)
-        options.budget_ms = left_ms > 0 ? left_ms : 1;
+        options.budget_ms = left_ms > 0 ? left_ms : 1; /* 0 would mean no limit */
     rc = jobq__scan_open(run->queue, selection, &options, /* is_for_action */ true, &scan);
     if (rc < 0)
         return rc;
     while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
-        const int64_t affected = run->action->affected;
+        const int64_t affected_before = run->action->affected;
 
         rc = visit(context, job);
-        /* Only a change takes time. Without one, finishing the page is cheaper than stopping here
-         * and reading it again in the next call. */
-        if (run->action->affected != affected)
+        /* The scan checks the budget after each page of jobs. Changing a job takes time, so check
+         * it after each change too. Without changes, finishing the page is cheaper than reading it
+         * again in the next call. */
+        if (run->action->affected != affected_before)
             jobq__scan_check_budget(scan);
     }
     scan_rc = jobq_scan_finish(scan, &result);
@@ -124,6 +128,8 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
     return rc < 0 ? rc : scan_rc;
 }
 
+/* Writes the cursor for the next call. The numbers 3 and 40 and the string "abc" give
+ * "3.40.abc". */
 void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t count,
                        const char *string)
 {
@@ -137,6 +143,8 @@ void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t co
     jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%s", string);
 }
 
+/* Parses the cursor that the caller has passed, if any, and clears the one that will be
+ * returned. */
 int jobq__action_restore(const jobq__action_run *run, int64_t *const *numbers, size_t count,
                          char string_out[JOBQ_SCAN_CURSOR_SIZE])
 {

@@ -1,6 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the activity log (core/activity.h): metrics per job name, failures and past backlogs.
+ * Computes metrics per job name, the list of failing job names, and the past backlogs of queues.
+ * They come from the activity log, a table of statistics that workers write (core/activity_log.h).
+ *
+ * An entry of the log has a queue, a time, a `label`, some counters (`sums`) and a maximum
+ * (`peak`). Their meaning depends on the entry's kind, JOBQ__ACTIVITY_*:
+ *
+ * - NAME: the attempts of one job name (the label) in a ten-minute period. The peak is the longest
+ *   run time. If a queue has too many names, the rest share an empty label.
+ * - USAGE: the CPU time of those attempts. The peak is their memory in KB.
+ * - FAILURE: the last of those attempts that failed. The peak is its time.
+ * - BACKLOG: the peak is the queue's number of unfinished jobs in one minute.
+ *
+ * In this file, `queue` is the connection handle, and the parameter `name` is the name of a queue,
+ * or NULL for all queues.
  */
 #include "core/activity.h"
 
@@ -15,10 +28,12 @@
 enum {
     MINUTE_MS = 60000,
     DAY_MINUTES = 1440,
-    /* Limits the memory of one call. The oldest entries are left out. */
+    /* The most entries that one read returns (the `weight` of its range), which limits the memory.
+     * The oldest entries are left out. */
     ENTRIES_MAX = 200000
 };
 
+/* Fills range->entries with the entries that the range selects, newest first. */
 static int read_entries(jobq_queue *queue, const char *name, jobq_activity_range *range)
 {
     const int rc = name ? jobq__check_queue(name, strlen(name)) : 0;
@@ -28,7 +43,7 @@ static int read_entries(jobq_queue *queue, const char *name, jobq_activity_range
                   : jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, range));
 }
 
-static int check_count(const char *what, int64_t value, int64_t max)
+static int check_between_1_and_max(const char *what, int64_t value, int64_t max)
 {
     jobq__error_clear();
     if (value >= 1 && value <= max)
@@ -44,7 +59,7 @@ static int compare_text(jobq_slice a, jobq_slice b)
 
 /* ---- metrics per job name -------------------------------------------------------------------- */
 
-static int compare_names(const void *left, const void *right)
+static int compare_queue_and_label(const void *left, const void *right)
 {
     const jobq_activity *a = *(const jobq_activity *const *)left;
     const jobq_activity *b = *(const jobq_activity *const *)right;
@@ -57,7 +72,7 @@ static int compare_entries(const void *left, const void *right)
 {
     const int64_t a_ms = (*(const jobq_activity *const *)left)->at_ms;
     const int64_t b_ms = (*(const jobq_activity *const *)right)->at_ms;
-    const int order = compare_names(left, right);
+    const int order = compare_queue_and_label(left, right);
 
     return order ? order : (a_ms > b_ms) - (a_ms < b_ms);
 }
@@ -80,11 +95,13 @@ static const jobq_activity **sort_entries(const jobq_activity_range *range, size
     return sorted;
 }
 
-static bool starts_name(const jobq_activity **sorted, size_t i)
+/* Whether sorted[i] is the first entry with its queue and label. */
+static bool starts_series(const jobq_activity **sorted, size_t i)
 {
-    return i == 0 || compare_names(&sorted[i - 1], &sorted[i]) != 0;
+    return i == 0 || compare_queue_and_label(&sorted[i - 1], &sorted[i]) != 0;
 }
 
+/* Copies the text to *end, and advances *end. That memory is zeroed, which terminates the copy. */
 static const char *copy_text(char **end, jobq_slice text)
 {
     char *copy = *end;
@@ -105,6 +122,7 @@ static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
     if (entry->kind == JOBQ__ACTIVITY_USAGE) {
         add_saturating(&sum->measured, entry->sums[JOBQ__SUM_MEASURED]);
         add_saturating(&sum->usage.cpu_us, entry->sums[JOBQ__SUM_CPU_US]);
+        /* Ignore a value that would overflow when it is converted to bytes. */
         if (sum->usage.peak_kb < entry->peak && entry->peak <= INT64_MAX / 1024)
             sum->usage.peak_kb = entry->peak;
         return;
@@ -134,7 +152,8 @@ static int append_usage(jobq_queue *queue, const char *name, jobq_activity_range
     return rc;
 }
 
-/* The list is one allocation, with the strings after the elements. */
+/* Adds up the entries into one element per queue and job name, sorted by these. The list is one
+ * allocation, with the strings after the elements. */
 static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_out,
                      size_t *count_out)
 {
@@ -144,7 +163,7 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
     char *text;
 
     for (size_t i = 0; i < count; i++)
-        if (starts_name(sorted, i)) {
+        if (starts_series(sorted, i)) {
             names++;
             text_size += sorted[i]->queue.n + sorted[i]->label.n + 2;
         }
@@ -155,7 +174,7 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
     for (size_t i = 0; i < count; i++) {
         const jobq_activity *entry = sorted[i];
 
-        if (!sum || starts_name(sorted, i)) {
+        if (!sum || starts_series(sorted, i)) {
             sum = sum ? sum + 1 : list;
             sum->queue = copy_text(&text, entry->queue);
             sum->name = entry->label.n ? copy_text(&text, entry->label) : NULL;
@@ -170,7 +189,7 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
 /* Finds the bounds of the last `minutes`. The start is rounded down to a period of the log. */
 static int find_time_span(jobq_queue *queue, int64_t minutes, int64_t *from_ms, int64_t *now_ms)
 {
-    int rc = check_count("minutes", minutes, DAY_MINUTES);
+    int rc = check_between_1_and_max("minutes", minutes, DAY_MINUTES);
 
     if (rc < 0)
         return rc;
@@ -222,10 +241,10 @@ int jobq_queue_name_series(jobq_queue *queue, const char *name, const char *job_
     rc = read_entries(queue, name, &range);
     for (const jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
         const size_t i = (size_t)((entry->at_ms - range.from_ms) / step_ms);
-        const char *own = entry->label.n > 0 ? entry->label.p : "";
+        const char *label = entry->label.n > 0 ? entry->label.p : "";
 
         if (i < series_out->count &&
-            (strcmp(own, job_name) == 0 || strcmp(jobq_display_name(own), job_name) == 0))
+            (strcmp(label, job_name) == 0 || strcmp(jobq_display_name(label), job_name) == 0))
             add_entry(&series_out->points[i], entry);
     }
     jobq__batch_free(&batch);
@@ -240,7 +259,9 @@ static int compare_most_failures(const void *left, const void *right)
 
     if (a->failed != b->failed)
         return a->failed > b->failed ? -1 : 1;
-    return (a->queue > b->queue) - (a->queue < b->queue); /* sum_names has stored them in order */
+    /* Ties keep their alphabetical order. Comparing the addresses achieves that, because sum_names
+     * has stored the strings in that order. */
+    return (a->queue > b->queue) - (a->queue < b->queue);
 }
 
 static bool is_entry_of(const jobq_activity *entry, const jobq_name_metrics *metrics)
@@ -249,15 +270,17 @@ static bool is_entry_of(const jobq_activity *entry, const jobq_name_metrics *met
            compare_text(entry->label, jobq__slice_text(metrics->name)) == 0;
 }
 
-/* `job` is the one that failed last, or NULL if it is no longer stored. */
+/* Whether a job name no longer counts as failing: it has not failed for a minute, some of its jobs
+ * have completed, and `job`, the one that failed last, is done or deleted (NULL). */
 static bool has_recovered(const jobq_failing_name *failing, const jobq_record *job, int64_t now_ms)
 {
     return failing->failed_at_ms < now_ms - MINUTE_MS && failing->metrics->done > 0 &&
            (!job || job->state == JOBQ_DONE);
 }
 
-/* `entry` is the list of all JOBQ__ACTIVITY_FAILURE entries, newest first. Returns 1 if it has
- * visited the name, 0 or an error code. */
+/* Passes a job name and its last error to `visit`, unless the name has recovered. `entry` is the
+ * list of all FAILURE entries, newest first. Returns 1 if it has called `visit`, 0 if not, or an
+ * error code. */
 static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
                          const jobq_activity *entry, int64_t now_ms, jobq_failing_visitor visit,
                          void *user_data)
@@ -270,7 +293,7 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
 
     while (entry && !is_entry_of(entry, metrics))
         entry = entry->next;
-    if (!entry || entry->data.n == 0) /* its first failure came between the two reads */
+    if (!entry || entry->data.n == 0) /* the name first failed after that list was read */
         return 0;
 
     /* The data is the id of the job, optionally followed by a NUL and the class of its error. */
@@ -279,7 +302,7 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
     if (strlen(id) + 1 < entry->data.n)
         failing.error_class = id + strlen(id) + 1;
 
-    /* The job may have been moved to another queue since. */
+    /* Only the job has the error message. Search all queues, because it may have been moved. */
     rc = jobq__store_find_brief(queue->store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
     if (rc == 0 && found.first) {
         failing.job_id = id;
@@ -312,16 +335,20 @@ int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
 
     jobq__error_clear();
     rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    /* Cover the current period and the previous one. */
     range.from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
     *span_ms_out = now_ms - range.from_ms;
     rc = rc < 0 ? rc : read_entries(queue, name, &range);
     failures = range.entries;
+
+    /* The numbers of failures are in the NAME entries of the same time span. */
     range.kind = JOBQ__ACTIVITY_NAME;
     if (rc == 0 && failures) {
         rc = read_entries(queue, name, &range);
         if (rc == 0)
             rc = sum_names(&range, &list, &count);
     }
+
     if (count > 0)
         qsort(list, count, sizeof(*list), compare_most_failures);
     for (size_t i = 0; i < count && limit > 0 && list[i].failed > 0 && rc >= 0; i++) {
@@ -352,7 +379,7 @@ static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, 
         const int64_t start = sorted[i]->at_ms / MINUTE_MS - first_minute;
         int64_t end = start + 1 + JOBQ__BACKLOG_GAP_MINUTES;
 
-        if (i + 1 < count && !starts_name(sorted, i + 1) &&
+        if (i + 1 < count && !starts_series(sorted, i + 1) &&
             sorted[i + 1]->at_ms / MINUTE_MS - first_minute < end)
             end = sorted[i + 1]->at_ms / MINUTE_MS - first_minute;
         for (int64_t m = start > 0 ? start : 0; m < end && m < minutes; m++) {
@@ -369,9 +396,9 @@ int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t first_minut
     jobq_batch batch = {0};
     jobq_activity_range range = {
         .kind = JOBQ__ACTIVITY_BACKLOG, .weight = ENTRIES_MAX, .out = &batch};
-    int rc = check_count("count", (int64_t)count, DAY_MINUTES);
+    int rc = check_between_1_and_max("count", (int64_t)count, DAY_MINUTES);
 
-    rc = rc < 0 ? rc : check_count("first_minute", first_minute, UINT32_MAX);
+    rc = rc < 0 ? rc : check_between_1_and_max("first_minute", first_minute, UINT32_MAX);
     if (rc < 0)
         return rc;
     range.from_ms = (first_minute - JOBQ__BACKLOG_GAP_MINUTES) * MINUTE_MS;

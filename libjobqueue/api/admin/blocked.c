@@ -6,6 +6,9 @@
  *
  * A limit applies to a queue, to a group (such as a customer), or to a "selector": a job name, tag
  * or argument. The blocked jobs of one group that have the same selectors wait in one "lane".
+ *
+ * The `group` field of a stored job names its lane: the group, and a suffix for the selectors. An
+ * "ordered" group runs its jobs in the order of their pushes.
  */
 #include "api/admin/blocked.h"
 
@@ -17,7 +20,8 @@ typedef struct {
     const char *concurrency, *rate;
 } cause_names;
 
-/* A job waits for the last of its pauses, and a pause is reported instead of any limit. */
+/* Sets the cause "paused" if the job's group or one of its selectors is paused. With several
+ * pauses, the latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
 static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq__group_state *group,
                           jobq_slice selectors)
 {
@@ -37,6 +41,8 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
     if (info->blocked_by)
         return;
     if (!jobq__usage_has_slot(&usage)) {
+        /* The concurrency is used up. In an ordered group, a job that waits for its retry still
+         * counts against it. */
         info->blocked_by = usage.retrying > 0 ? "ordered_retry" : names.concurrency;
     } else if (!jobq__usage_has_permit(&usage)) {
         info->blocked_by = names.rate;
@@ -44,6 +50,7 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
     }
 }
 
+/* Checks the limits on the job's name, then those on its tags, and then those on its arguments. */
 static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice selectors)
 {
     static const cause_names names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
@@ -56,7 +63,8 @@ static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_sl
                 explain_limit(info, jobq__selector_usage_get(lanes, id), names[kind]);
 }
 
-/* The more specific explanations come first. */
+/* Sets the job's `blocked_by`. The first cause found wins, so pauses and the more specific limits
+ * are checked first. */
 static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group,
                     jobq_info *info)
 {
@@ -68,13 +76,14 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
     explain_pause(info, &queue->lanes, group, selectors);
     explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
     explain_selectors(info, &queue->lanes, selectors);
-    /* In an ordered group, a job can also wait for a limit that applies only to another job. */
+    /* In an ordered group, a job also waits while a limit holds back an earlier job. The lane's
+     * `stored_condition` has the selectors of that limit. */
     if (!info->blocked_by &&
         jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0)
         info->blocked_by = "ordered_held";
     explain_limit(info, queue->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
-        info->blocked_by = "turn";
+        info->blocked_by = "turn"; /* it waits only for a free worker and the jobs ahead of it */
 }
 
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count)
@@ -84,10 +93,13 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     jobq__txn txn;
     int rc;
 
+    /* Skip to the first blocked job. If there is none, the store need not be read. */
     for (; count > 0 && infos[0]->record->state != JOBQ_BLOCKED; count--)
         infos++;
     if (count == 0)
         return 0;
+
+    /* Announce the keys first, so that one store call reads them all. */
     jobq__txn_init(&txn, queue->store, infos[0]->record->queue);
     jobq__queue_state_prefetch(&txn);
     for (size_t i = 0; i < count; i++)
@@ -108,8 +120,11 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     return jobq__count_if_failed(queue, rc);
 }
 
-/* Only the first job of the first group is read. Another group may have an older job, but without a
- * worker this one grows old too. */
+/* If no worker serves the queue, raises *age_ms to the waiting time of its first blocked job. Only
+ * workers make blocked jobs ready, so the age of the ready jobs would not reveal such a queue.
+ *
+ * The first job is not always the oldest. It suffices, because without a worker it grows old
+ * too. */
 int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
                            int64_t *age_ms)
 {

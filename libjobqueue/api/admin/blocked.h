@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out why a job is blocked, that is, why the coordinator has not made it ready yet.
+ * Reports on "blocked" jobs, for job listings and queue statistics. A blocked job is held back by a
+ * pause, a concurrency limit or a rate limit, or waits for its turn.
  */
 #ifndef JOBQ_API_ADMIN_BLOCKED_H
 #define JOBQ_API_ADMIN_BLOCKED_H

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts the jobs of a scan by state, queue, name, argument, tag, group, worker and error, so that
- * an operator can see what fills a queue (jobqueue/sys/breakdown.h). Each pair of field and value
- * has an entry in a hash table. The result has the most frequent values of each field.
+ * Counts the jobs that match a filter by state, queue, name, argument, tag, group, worker and
+ * error, so that an operator can see what fills a queue (jobqueue/sys/breakdown.h). The jobs come
+ * from a "scan", an iterator over the matches.
+ *
+ * Each pair of field and value, such as (tag, "user:42"), has an entry in a hash table. The result
+ * has the most frequent values of each field.
  */
 #include <jobqueue/sys/breakdown.h>
 
@@ -57,7 +60,8 @@ static count_entry *add_entry(count_table *table, count_entry **bucket, field wh
     return added;
 }
 
-/* Returns NULL if the value is empty or memory has run out. */
+/* Counts the current job under this field and value. Returns their entry, or NULL if the value is
+ * empty or memory has run out. */
 static count_entry *count_value(count_table *table, field which, jobq_slice value)
 {
     count_entry **bucket, *entry;
@@ -83,7 +87,8 @@ static count_entry *count_text(count_table *table, field which, const char *valu
     return count_value(table, which, jobq__slice_text(value));
 }
 
-/* No filter could select an empty value, or one that was cut. */
+/* Counts one argument as "NAME=VALUE". Users turn these values into filters, so it leaves out those
+ * that a filter does not accept: empty and overlong ones. */
 static int count_argument(void *table, jobq_slice name, jobq_slice value)
 {
     char selector[2 * (JOBQ__ARGUMENT_MAX_BYTES + 1)];
@@ -96,6 +101,8 @@ static int count_argument(void *table, jobq_slice name, jobq_slice value)
     return 0;
 }
 
+/* Counts the job's last error under its failure key, a hash that similar errors share. The first
+ * job with that key provides the text to display: "Class: message (job name)". */
 static void count_error(count_table *table, const jobq_info *job, bool hides_message)
 {
     char key[JOBQ_FAILURE_KEY_SIZE];
@@ -140,7 +147,7 @@ static void count_job(count_table *table, const jobq_info *job, bool hide_payloa
     count_value(table, GROUP, job->group);
     for (size_t i = 0; (tag.p = jobq_info_tag(job, i, &tag.n)) != NULL; i++)
         count_value(table, TAG, tag);
-    if (worker)
+    if (worker) /* its id is HOST:PID:RANDOM, and jobs are counted by host */
         count_value(table, WORKER, jobq__slice(worker, strcspn(worker, ":")));
     count_error(table, job, hide_payloads);
     if (!hide_payloads) {
@@ -163,8 +170,9 @@ static int compare_entries(const void *left, const void *right)
     return strcmp(a->counts.value, b->counts.value);
 }
 
-/* A few large payloads can fill a store, although their name is rare. */
-static const count_entry *find_largest_name(const count_entry *const *entries, size_t count)
+/* Returns the job name whose payloads take the most space, or NULL. It is always shown, because a
+ * few large payloads can fill a store although their name is rare. */
+static const count_entry *find_name_with_most_bytes(const count_entry *const *entries, size_t count)
 {
     const count_entry *largest = NULL;
 
@@ -175,7 +183,8 @@ static const count_entry *find_largest_name(const count_entry *const *entries, s
     return largest;
 }
 
-/* Returns false if out of memory. */
+/* Fills the result with the `max_values` most frequent values of each field, all states, and the
+ * job name with the most bytes. Returns false if out of memory. */
 static bool select_values(count_table *table, size_t max_values)
 {
     const count_entry **entries =
@@ -190,7 +199,7 @@ static bool select_values(count_table *table, size_t max_values)
         for (const count_entry *entry = table->buckets[i]; entry; entry = entry->next)
             entries[count++] = entry;
     qsort(entries, count, sizeof(count_entry *), compare_entries);
-    largest = find_largest_name(entries, count);
+    largest = find_name_with_most_bytes(entries, count);
     for (size_t i = 0; i < count; i++) {
         const count_entry *entry = entries[i];
 
@@ -210,7 +219,8 @@ jobq_breakdown *jobq_scan_breakdown(jobq_scan *scan, const jobq_breakdown_option
     count_table *table = jobq__zalloc(sizeof(*table));
     const jobq_info *job;
 
-    /* This reads one job more than it counts, with which the scan's cursor continues. */
+    /* The limit is tested after fetching a job on purpose. A later scan resumes at the job that was
+     * fetched last, so that job must not have been counted. */
     while (table && (job = jobq_scan_next(scan)) != NULL && table->result.jobs < options->max_jobs)
         count_job(table, job, options->hide_payloads);
     if (table && !table->is_out_of_memory && select_values(table, options->max_values))

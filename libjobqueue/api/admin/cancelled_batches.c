@@ -14,10 +14,11 @@
 #include "util/str.h"
 
 typedef struct {
-    const char *id, *refusal;
+    const char *id;
+    const char *refusal; /* NULL if the batch is no longer cancelled */
 } batch_change;
 
-static void write_record(jobq__txn *txn, void *user_data)
+static void write_or_delete_refusal(jobq__txn *txn, void *user_data)
 {
     const batch_change *change = user_data;
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_BATCH, jobq__slice_text(change->id));
@@ -32,11 +33,12 @@ static void write_record(jobq__txn *txn, void *user_data)
 
 int jobq__cancelled_batch_set(jobq__store *store, const char *id, const char *refusal)
 {
-    return jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_record, &(batch_change){id, refusal});
+    return jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_or_delete_refusal,
+                         &(batch_change){id, refusal});
 }
 
-/* An unreadable record counts as none. */
-static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_cache *out)
+/* Reads a batch's refusal message. It is "" if the batch has no key or its value is damaged. */
+static int load_into_cache(jobq__store *store, jobq_slice id, jobq__cancelled_batch_cache *out)
 {
     const char *refusal;
     jobq__decoder in;
@@ -55,6 +57,7 @@ static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_
     return rc;
 }
 
+/* Returns the ID of the job's tag "batch:ID", or a NULL slice if it has no such tag. */
 static jobq_slice batch_id_of(const jobq_info *job)
 {
     const size_t prefix_n = strlen(JOBQ__BATCH_TAG_PREFIX);
@@ -71,13 +74,17 @@ int jobq__cancelled_batch_check(jobq__store *store, jobq__cancelled_batch_cache 
                                 const jobq_info *job)
 {
     const jobq_slice id = batch_id_of(job);
-    int rc;
 
     if (!id.p)
         return 0;
-    rc = jobq__slice_equal(id, jobq__slice_text(cache->id)) ? 0 : read_record(store, id, cache);
-    if (rc < 0 || !*cache->refusal)
-        return rc;
+    if (!jobq__slice_equal(id, jobq__slice_text(cache->id))) {
+        const int rc = load_into_cache(store, id, cache);
+
+        if (rc < 0)
+            return rc;
+    }
+    if (!*cache->refusal)
+        return 0;
     return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%s\": %s",
                            jobq_info_text(job, JOBQ_INFO_ID, NULL), cache->refusal);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the cancelled batches of a framework that keeps its batches outside the store, so that
- * every client refuses to retry their jobs (rule F4). Such a job has the tag "batch:ID". Each batch
- * is a key in the store-wide index (txn/index.h), whose value is the text of the refusal.
+ * Remembers which batches a framework has cancelled, so that every client refuses to retry their
+ * jobs. Laravel, for example, keeps its batches in a table of its own, which other clients cannot
+ * read. A job names its batch with the tag "batch:ID".
  */
 #ifndef JOBQ_API_ADMIN_CANCELLED_BATCHES_H
 #define JOBQ_API_ADMIN_CANCELLED_BATCHES_H
@@ -17,7 +17,8 @@ typedef struct {
     char refusal[256]; /* empty if the batch is not cancelled */
 } jobq__cancelled_batch_cache;
 
-/* `refusal` names the reason and the remedy. NULL removes the record. Returns 0 or an error. */
+/* Marks a batch as cancelled. `refusal` is the error message for a retry, and names the reason and
+ * the remedy. NULL removes the mark. Returns 0 or an error code. */
 int jobq__cancelled_batch_set(jobq__store *store, const char *id, const char *refusal);
 /* Fails with JOBQ_EINVAL and the refusal if the job's batch is cancelled. Otherwise returns 0 or
  * another error code. A job that is in no batch costs no store call. */

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes the waiting jobs of a queue. An interrupted call can safely be repeated.
+ * Implements jobq_queue_clear, which deletes the waiting jobs of a queue. An interrupted call can
+ * safely be repeated.
  *
  * The store first deletes most of them in bulk, page by page. An ordinary deletion by filter then
- * deals with those that need individual attention.
+ * examines the rest one by one. It skips the jobs that have run steps (checkpointed parts of a
+ * handler) which may still have to be compensated, unless the option `without_undo` is set.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -18,14 +20,19 @@
 
 enum { CLEAR_PAGE = 500 };
 
-static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
+/* Deletes the jobs that need no examination. Sets action->until_ms to the time at which it began,
+ * so that delete_remaining spares the jobs that are pushed later. */
+static int delete_in_bulk(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
+    /* `keeps_attached` spares the jobs that have stored steps or signals. */
     jobq_clear_params page = {
         .queue = name, .limit = CLEAR_PAGE, .keeps_attached = !action->without_undo, .more = true};
+    /* First enqueue the jobs that applications have pushed in their own database transactions. */
     int rc = jobq__deferred_apply(queue->store, name);
 
-    rc = jobq__count_if_failed(queue,
-                               rc < 0 ? rc : jobq__store_now(queue->store, &action->until_ms));
+    if (rc >= 0)
+        rc = jobq__store_now(queue->store, &action->until_ms);
+    rc = jobq__count_if_failed(queue, rc);
     while (rc == 0 && page.more) {
         rc = jobq__store_clear(queue->store, &page);
         if (rc < 0)
@@ -36,6 +43,7 @@ static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
     return rc;
 }
 
+/* Forwards the progress of delete_remaining to the user, adding the jobs deleted in bulk. */
 static int report_total(void *user_data, int64_t affected)
 {
     const jobq_action *action = user_data;
@@ -61,24 +69,26 @@ static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *act
     action->affected += rest.affected;
     action->skipped = rest.skipped;
     memcpy(action->skip_reason, rest.skip_reason, sizeof(rest.skip_reason));
-    return rc == JOBQ_EINCOMPLETE ? 0 : rc;
+    return rc == JOBQ_EINCOMPLETE ? 0 : rc; /* the caller reports the skipped jobs */
 }
 
 int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_action *action)
 {
-    const jobq_slice slice = jobq__slice(name, n);
+    const jobq_slice queue_name = jobq__slice(name, n);
     int rc;
 
     jobq__error_clear();
     action->kind = JOBQ_ACTION_DELETE;
     rc = jobq__check_queue(name, n);
-    rc = rc < 0 ? rc : clear_pages(queue, slice, action);
-    rc = rc < 0 ? rc : delete_remaining(queue, slice, action);
+    rc = rc < 0 ? rc : delete_in_bulk(queue, queue_name, action);
+    rc = rc < 0 ? rc : delete_remaining(queue, queue_name, action);
+    /* Also delete the queue's damaged internal timers and events, which workers have set aside. */
     if (rc == 0)
-        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, slice));
-    /* Chains and batches must learn that their jobs are gone, even if the queue has no worker. */
+        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, queue_name));
+    /* Chains and batches must learn that their jobs are gone, even if the queue has no worker. So
+     * process the resulting events here, with a timeout that grows with the number of jobs. */
     if (rc == 0 && action->affected > 0)
-        jobq__coordinator_catch_up(queue->store, slice,
+        jobq__coordinator_catch_up(queue->store, queue_name,
                                    JOBQ__CATCH_UP_MS * (1 + action->affected / CLEAR_PAGE));
     return rc < 0 ? rc : jobq__action_result(action);
 }

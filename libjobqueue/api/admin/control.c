@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pause, resume, restart and cancel. Each is one atomic store operation, except for a restart of
- * selected workers, which can safely be repeated after an interruption.
+ * Implements the operator's commands to pause and resume jobs, restart workers, and cancel a job
+ * (jobqueue/control.h). Each is one atomic store operation, except for a restart of selected
+ * workers, which can safely be repeated after an interruption.
+ *
+ * There are three independent kinds of pause: the global one, that of a queue, and that of the jobs
+ * in a queue with some group, name, tag or argument (a jobq_selector). `queue` is the connection
+ * handle. `name` and `n` are the name of a queue and its length; NULL means the global pause.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
@@ -20,6 +25,8 @@
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
 
+/* Sends a request to the store, which answers in `control`, for example with the current pauses.
+ * The answer's memory belongs to the handle, and is reused by the next call. */
 static int send_control(jobq_queue *queue, jobq_control *control)
 {
     int rc;
@@ -57,20 +64,23 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
     return jobq_queue_pause_jobs(queue, name, n, (jobq_selector){0}, ttl_ms);
 }
 
-/* The global pause and those of single queues are independent, so a resume can leave the queue
- * `name`, or any queue if that is absent, paused. */
-static int check_resumed(const jobq_pause *remaining, jobq_slice name)
+/* Returns JOBQ_EINCOMPLETE if another pause is still in effect after a resume, and otherwise 0.
+ * After resuming the queue `name`, that can be the global pause. After ending the global pause
+ * (`name` is a NULL slice), it can be the pauses of single queues. */
+static int fail_if_still_paused(const jobq_pause *remaining, jobq_slice name)
 {
     jobq_slice first = {0};
     size_t count = 0;
 
     for (const jobq_pause *pause = remaining; pause; pause = pause->next) {
-        if (name.p && !pause->queue.p)
+        const bool is_global = !pause->queue.p;
+
+        if (name.p && is_global)
             return jobq__error_set(JOBQ_EINCOMPLETE,
                                    "queue \"%.*s\" is still paused by the global pause; run "
                                    "\"jobqueue resume --all\"",
                                    (int)name.n, (const char *)name.p);
-        if (name.p || !pause->queue.p || jobq__pause_is_for_workers(pause))
+        if (name.p || is_global || jobq__pause_is_for_workers(pause))
             continue;
         if (count == 0)
             first = pause->queue;
@@ -91,14 +101,15 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
     jobq_control control = {.action = JOBQ_CONTROL_RESUME,
                             .queue = jobq__slice(name, name ? n : 0)};
-    int64_t copied_at_ms = 0;
-    int rc = name ? 0 : jobq__copy_read_marker(queue->store, &copied_at_ms);
+    int64_t unfinished_copy_at_ms = 0;
+    int rc = name ? 0 : jobq__copy_read_marker(queue->store, &unfinished_copy_at_ms);
 
-    if (copied_at_ms)
+    /* "jobqueue copy" keeps its target store under the global pause until the copy is complete. */
+    if (unfinished_copy_at_ms)
         return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
                                             "run twice; run \"jobqueue copy\" again");
     rc = rc ? rc : send_control(queue, &control);
-    return rc ? rc : check_resumed(control.pauses, control.queue);
+    return rc ? rc : fail_if_still_paused(control.pauses, control.queue);
 }
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
@@ -130,13 +141,16 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     if (rc < 0)
         return rc;
     until_ms = jobq__pause_until(control.pauses, control.queue, /* ignore_global */ false);
+    /* `until_ms` is negative without a pause, and 0 for a pause without an end. */
     if (until_ms_out && until_ms >= 0)
         *until_ms_out = until_ms;
     return until_ms >= 0;
 }
 
-/* The workers are listed first, because they may exit right after the request. It is stored even
- * without a match, for a worker that is still loading the old code and is not listed yet. */
+/* Asks the workers with this queue and name to restart; "" matches any. Fails with JOBQ_ENOTFOUND
+ * if no live worker matches. The request is stored even then, for a worker that is still loading
+ * the old code and is not listed yet. The workers are listed first, because they may exit right
+ * after the request. */
 static int restart_matching(jobq_queue *queue, jobq_slice queue_name, jobq_slice worker_name)
 {
     jobq_workers *workers;
@@ -174,6 +188,8 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
                             worker_name ? jobq__slice(worker_name, worker_n) : any);
 }
 
+/* Returns the store's current position in the sequence of restart requests, or {-1, -1} after an
+ * error. A worker obeys only the requests that come after its mark. */
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ};
@@ -194,24 +210,34 @@ static int fail_not_found(const char *id, size_t n)
 
 int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 {
+    const jobq_slice all_queues = jobq__slice(NULL, 0);
     jobq__cancelled_job job;
     int rc;
 
     jobq__error_clear();
-    if (jobq_id_is_flow(id, n))
+    if (jobq_id_is_flow(id, n)) /* a whole chain, batch or graph */
         return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
 
-    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    /* A job that was pushed in an application's database transaction may not be enqueued yet. */
+    rc = jobq__deferred_apply(queue->store, all_queues);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
-    rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
+    rc = jobq__cancel_job(queue->store, all_queues, jobq__slice(id, n), hard,
                           queue->conf->s.keep_dead_ms, &job);
 
-    /* The queue may have no worker to tell the job's flow, or to cancel its children. */
-    if (rc >= 0 &&
-        (jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard) || job.is_journaled))
-        jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue), JOBQ__CATCH_UP_MS);
+    if (rc >= 0) {
+        /* This requests the cancellation of the job's child jobs. */
+        const bool has_children =
+            jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard);
+
+        /* That request is an event that a worker has to process, and so is the cancellation of a
+         * job in a flow (`is_journaled`). Process them here, because the queue may have no
+         * worker. */
+        if (has_children || job.is_journaled)
+            jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue),
+                                       JOBQ__CATCH_UP_MS);
+    }
     return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
 }

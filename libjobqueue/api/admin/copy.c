@@ -12,6 +12,9 @@
  *
  * The data means the same in every store, so nothing here interprets it. A target that still has a
  * marker is emptied rather than continued, because the source may have been used since.
+ *
+ * Besides the application's queues, a store has "internal" ones: the index queue, whose keys hold
+ * store-wide data, and the queues of the jobs that run `failed` callbacks (failure hooks).
  */
 #include "api/admin/copy.h"
 
@@ -24,18 +27,24 @@
 #include "orchestration/coordinator/txn/txn.h"
 #include "util/error.h"
 
-enum { PAGE_ITEMS = 250, PAGE_BYTES = 4 << 20, CLAIM_MS = 60000 };
+enum {
+    PAGE_ITEMS = 250,
+    PAGE_BYTES = 4 << 20,
+    CLAIM_MS = 60000, /* how long the lock on a queue's keys and journal (its "claim") lasts */
+    CATCH_UP_TIMEOUT_MS = 60000
+};
 
 static const char marker_key = JOBQ__KEY_COPY;
 
 /* The jobs of a queue are copied in three passes. */
 typedef enum {
-    /* Grouped and dead jobs. They must run in push order when they are unblocked or retried. The
-     * target infers that order from their arrival, so they have to be sorted first. */
+    /* Dead jobs, and jobs with the push option `group`. They must run in push order when they are
+     * retried or unblocked. The target infers that order from the order in which they are written,
+     * so they have to be sorted first. */
     PASS_SORTED,
     /* The other jobs, in the order in which the source lists them. */
     PASS_LISTED,
-    /* Jobs that wait for a unique key. The jobs that hold those keys must exist first. */
+    /* "Successors": jobs that wait for a unique key. The job that holds it must exist first. */
     PASS_SUCCESSORS
 } copy_pass;
 
@@ -44,9 +53,9 @@ typedef struct {
     jobq__copy_progress *progress;
     void *user_data;
     int64_t copied, total;
-    int64_t marked_at_ms;  /* the value of the target's marker; 0 = none */
-    int64_t started_at_ms; /* on the source's clock */
-    jobq_batch abandoned;  /* the jobs that the source's expired workers have reserved */
+    int64_t unfinished_copy_at_ms; /* when an earlier copy to the target began; 0 = none */
+    int64_t started_at_ms;         /* on the source's clock */
+    jobq_batch abandoned;          /* the jobs that the source's expired workers have reserved */
 
     /* The store and queue that are being read, and the current page. */
     jobq__store *store;
@@ -54,10 +63,11 @@ typedef struct {
     jobq_batch page;
     copy_pass pass;
     jobq__sorted_jobs sorted;
-    bool has_successors;
-    jobq__contents contents;
+    bool has_successors;     /* an earlier pass has seen a job for PASS_SUCCESSORS */
+    jobq__contents contents; /* the running totals of count_idle_store */
 } copy_state;
 
+/* Handles copier->queue or copier->page. Returns 0, or an error code that ends the iteration. */
 typedef int visitor(copy_state *copier);
 
 /* ---- reading a store ------------------------------------------------------------------------- */
@@ -76,7 +86,8 @@ static int visit_queues(copy_state *copier, jobq__store *store, visitor *visit)
     return rc;
 }
 
-/* Reads each page of the jobs in a state into copier->page. */
+/* Reads each page of the jobs in a state into copier->page, and calls `visit`. With `keys_only`,
+ * the jobs come without payloads, errors and histories. */
 static int visit_state(copy_state *copier, uint8_t state, bool keys_only, visitor *visit)
 {
     jobq_list_params list = {.queue = copier->queue,
@@ -98,7 +109,8 @@ static int visit_state(copy_state *copier, uint8_t state, bool keys_only, visito
     return rc;
 }
 
-/* A delayed job is listed as ready once it is due. In this order it may be visited twice, but it is
+/* Calls visit_state for all states but those in the mask `skipped_states`. A delayed job is listed
+ * as ready once it is due. Delayed jobs come first, so such a job may be visited twice, but is
  * never missed. */
 static int visit_jobs(copy_state *copier, unsigned skipped_states, bool keys_only, visitor *visit)
 {
@@ -111,14 +123,15 @@ static int visit_jobs(copy_state *copier, unsigned skipped_states, bool keys_onl
     return rc;
 }
 
-static bool has_records(jobq_slice queue)
+static bool can_have_keys(jobq_slice queue)
 {
     return !jobq__queue_is_internal(queue) || jobq__slice_equal(queue, JOBQ__INDEX_QUEUE);
 }
 
 typedef enum { COUNT_KEYS, COPY_KEYS, DELETE_KEYS } key_action;
 
-/* Applies the action to all keys but the marker, which sorts before them. */
+/* Counts, copies or deletes the key-value records of the current queue. The range of keys starts
+ * after the marker, which sorts before all others. */
 static int visit_keys(copy_state *copier, key_action action)
 {
     char from[JOBQ_KV_MAX_KEY + 1] = {JOBQ__KEY_COPY + 1};
@@ -140,7 +153,7 @@ static int visit_keys(copy_state *copier, key_action action)
         memcpy(from, last.p, range.from.n);
         from[range.from.n++] = '\0';
         for (size_t i = 0; i < range.count && action == DELETE_KEYS; i++)
-            range.items[i].value = jobq__slice(NULL, 0);
+            range.items[i].value = jobq__slice(NULL, 0); /* writing NULL deletes the key */
         if (action == COUNT_KEYS)
             copier->contents.records += (int64_t)range.count;
         else
@@ -152,8 +165,11 @@ static int visit_keys(copy_state *copier, key_action action)
     return rc;
 }
 
-/* A journal has no cursor, because its usual reader deletes what it has read. This function asks
- * for ever more entries until it has them all. */
+/* Reads the queue's whole journal. The store returns it as two lists: `arrivals`, which say that
+ * jobs of a group have become blocked, and all other `entries`.
+ *
+ * A journal cannot be read in pages, because its usual reader deletes what it has read. So this
+ * function raises the limit until everything fits. */
 static int read_journal(copy_state *copier, jobq_kv_read *read)
 {
     for (size_t limit = JOBQ_KV_MAX_ITEMS;; limit *= 8) {
@@ -186,7 +202,8 @@ static int count_queue(copy_state *copier)
     int rc = jobq__store_counts(copier->store, copier->queue, &counts);
     const int64_t waiting = counts.ready + counts.delayed + counts.blocked + counts.reserved;
 
-    /* Users do not see failure-hook jobs as jobs, and the index alone is no content. */
+    /* Failure hooks count as other records, because users do not see them as jobs. The keys of the
+     * index queue are not counted, so a store that has nothing else is considered empty. */
     if (jobq__queue_is_internal(copier->queue)) {
         copier->contents.records += waiting + counts.dead;
         return rc;
@@ -200,8 +217,8 @@ static int count_queue(copy_state *copier)
     return rc;
 }
 
-/* Fails if the store has a live worker. */
-static int count_store(copy_state *copier, jobq__store *store, jobq__contents *contents_out)
+/* Counts the contents of a store. Fails with JOBQ_EBUSY if it has a live worker. */
+static int count_idle_store(copy_state *copier, jobq__store *store, jobq__contents *contents_out)
 {
     int rc;
 
@@ -219,12 +236,13 @@ static int count_store(copy_state *copier, jobq__store *store, jobq__contents *c
     return rc;
 }
 
+/* Counts both stores, and fails with JOBQ_EBUSY if they differ. Returns the counts in *source. */
 static int compare_stores(copy_state *copier, jobq__contents *source)
 {
     jobq__contents target = {0};
-    int rc = count_store(copier, copier->target, &target);
+    int rc = count_idle_store(copier, copier->target, &target);
 
-    rc = rc ? rc : count_store(copier, copier->source, source);
+    rc = rc ? rc : count_idle_store(copier, copier->source, source);
     if (rc < 0 || memcmp(source, &target, sizeof(target)) == 0)
         return rc;
     return jobq__error_set(
@@ -274,7 +292,7 @@ static int refuse(const char *direction, const jobq__store *store, const char *c
                            cause);
 }
 
-/* Returns 1, 0 or an error code. */
+/* Returns 1 if the store has a job with the same queue and id, 0 if not, or an error code. */
 static int has_job(jobq__store *store, const jobq_record *job)
 {
     jobq_batch found = {0};
@@ -291,9 +309,11 @@ static int has_job(jobq__store *store, const jobq_record *job)
 static int check_page_is_copy(copy_state *copier)
 {
     for (const jobq_record *job = copier->page.first; job; job = job->next) {
-        const int rc =
-            job->enqueued_at_ms < copier->marked_at_ms ? 1 : has_job(copier->source, job);
+        int rc;
 
+        if (job->enqueued_at_ms < copier->unfinished_copy_at_ms)
+            continue;
+        rc = has_job(copier->source, job);
         if (rc < 0)
             return rc;
         if (rc == 0)
@@ -312,19 +332,21 @@ static int check_queue_is_copy(copy_state *copier)
     return visit_jobs(copier, /* skipped_states */ 0, /* keys_only */ true, check_page_is_copy);
 }
 
-static int check_source(copy_state *copier)
+/* Fails if the source is missing, empty, in use or itself an unfinished copy. Sets
+ * copier->total. */
+static int check_and_count_source(copy_state *copier)
 {
     jobq__contents contents = {0};
-    int64_t marked_at_ms = 0;
-    int rc = jobq__copy_read_marker(copier->source, &marked_at_ms);
+    int64_t unfinished_copy_at_ms = 0;
+    int rc = jobq__copy_read_marker(copier->source, &unfinished_copy_at_ms);
 
     if (rc < 0 &&
         (jobq_error_last()->flags & JOBQ__SCHEMA || jobq__store_file_is_missing(copier->source)))
         return refuse("from", copier->source,
                       "there is no store of this version; check the DSN with \"jobqueue doctor\"");
-    if (marked_at_ms)
+    if (unfinished_copy_at_ms)
         return refuse("from", copier->source, "it is an unfinished copy");
-    rc = rc ? rc : count_store(copier, copier->source, &contents);
+    rc = rc ? rc : count_idle_store(copier, copier->source, &contents);
     copier->total = contents.waiting + contents.dead + contents.done;
     if (rc == 0 && copier->total + contents.records == 0)
         return refuse("from", copier->source,
@@ -332,17 +354,18 @@ static int check_source(copy_state *copier)
     return rc;
 }
 
+/* Fails unless the target is empty or an unfinished copy. Sets copier->unfinished_copy_at_ms. */
 static int check_target(copy_state *copier)
 {
     jobq__contents contents = {0};
-    int rc = count_store(copier, copier->target, &contents);
+    int rc = count_idle_store(copier, copier->target, &contents);
 
     if (!(jobq__store_driver(copier->target)->features & JOBQ_FEATURE_SHARED))
         return refuse("to", copier->target, "it would be lost when this process ends");
-    rc = rc ? rc : jobq__copy_read_marker(copier->target, &copier->marked_at_ms);
+    rc = rc ? rc : jobq__copy_read_marker(copier->target, &copier->unfinished_copy_at_ms);
     if (rc < 0)
         return rc;
-    if (copier->marked_at_ms)
+    if (copier->unfinished_copy_at_ms)
         return visit_queues(copier, copier->target, check_queue_is_copy);
     if (contents.waiting + contents.dead + contents.done > 0)
         return refuse("to", copier->target, "it already has jobs; use an empty store");
@@ -358,7 +381,7 @@ static int delete_page(copy_state *copier)
     jobq_slice ids[PAGE_ITEMS];
     int results[PAGE_ITEMS];
     jobq_update_params update = {.action = JOBQ_UPDATE_DELETE,
-                                 .states = JOBQ_STATE_BIT(JOBQ_STATES) - 1,
+                                 .states = JOBQ_STATE_BIT(JOBQ_STATES) - 1, /* all states */
                                  .ids = ids,
                                  .results = results};
 
@@ -368,8 +391,12 @@ static int delete_page(copy_state *copier)
     return jobq__store_update_jobs(copier->target, &update);
 }
 
-/* Deletes the journal of the target's queue, and sets the coordinator's status. */
-static int reset_coordinator(copy_state *copier, int64_t wake_at_ms, uint8_t flags)
+/* Empties the journal of the target's queue. It also stores `wake_at_ms` and `flags`, which tell
+ * workers when the queue's limits, schedules and flows next need attention.
+ *
+ * Each read takes the queue's lock under a new number (`claim`). The commit that follows deletes
+ * the entries that were read, and releases the lock. */
+static int reset_target_journal(copy_state *copier, int64_t wake_at_ms, uint8_t flags)
 {
     jobq_batch batch = {0};
     jobq_kv_read read = {.queue = copier->queue,
@@ -405,9 +432,9 @@ static int delete_queue(copy_state *copier)
 {
     int rc = visit_jobs(copier, /* skipped_states */ 0, /* keys_only */ true, delete_page);
 
-    if (rc < 0 || !has_records(copier->queue))
+    if (rc < 0 || !can_have_keys(copier->queue))
         return rc;
-    rc = reset_coordinator(copier, /* wake_at_ms */ 0, /* flags */ 0);
+    rc = reset_target_journal(copier, /* wake_at_ms */ 0, /* flags */ 0);
     return rc ? rc : visit_keys(copier, DELETE_KEYS);
 }
 
@@ -419,6 +446,7 @@ static int control_target(copy_state *copier, jobq_control control)
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
+/* Fills copier->abandoned. The source has no live worker, so every lease in it has expired. */
 static int list_abandoned_jobs(copy_state *copier)
 {
     int rc;
@@ -430,11 +458,12 @@ static int list_abandoned_jobs(copy_state *copier)
     return rc;
 }
 
-/* Corrects a job that is listed as ready although maintenance has not yet recovered it from a dead
- * worker, or ended its delay. */
+/* Corrects the copy of a job that is listed as ready. The source also lists a job as ready if its
+ * worker has died or its delay has ended, before any worker has updated the job accordingly. */
 static void adjust_ready_job(const copy_state *copier, jobq_record *job)
 {
-    /* Drivers do not tell whether it had started. Assuming so upholds max_crashes. */
+    /* Count a crash if a dead worker had the job. The store does not say whether the job had
+     * started, and assuming so upholds max_crashes. `fence` is 0 if no worker ever had the job. */
     for (const jobq_record *other = copier->abandoned.first; other && job->fence;
          other = other->next)
         if (jobq__slice_equal(job->id, other->id)) {
@@ -442,6 +471,8 @@ static void adjust_ready_job(const copy_state *copier, jobq_record *job)
             job->counters.crashes++;
             job->counters.stalls = 0;
         }
+    /* A job of a group may be ready only after the limits have "admitted" it. Otherwise it is still
+     * a delayed job that is due, and the target will check the limits. */
     if (job->group.p && !(job->admission & JOBQ_ADMISSION_ADMITTED))
         job->state = JOBQ_DELAYED;
 }
@@ -455,12 +486,13 @@ static copy_pass choose_pass(const jobq_record *job)
     return PASS_LISTED;
 }
 
-/* Returns 1 if another listing of the queue copies the job, 0 if not, or an error code. */
-static int is_copied_elsewhere(copy_state *copier, const jobq_record *job)
+/* Returns 1 if the job belongs to another pass or has been copied already, 0 if it must be copied
+ * now, or an error code. */
+static int must_skip_job(copy_state *copier, const jobq_record *job)
 {
-    copier->has_successors |= choose_pass(job) == PASS_SUCCESSORS;
     if (choose_pass(job) != copier->pass)
         return 1;
+    /* A job that became due during the copy may have been copied with the delayed jobs. */
     if (job->state == JOBQ_READY && job->available_at_ms > copier->started_at_ms)
         return has_job(copier->target, job);
     return 0;
@@ -504,8 +536,9 @@ static int copy_page(copy_state *copier)
     if (!jobs)
         return jobq__error_nomem();
     for (jobq_record *job = copier->page.first; job && rc == 0; job = job->next) {
-        const int is_skipped = is_copied_elsewhere(copier, job);
+        const int is_skipped = must_skip_job(copier, job);
 
+        copier->has_successors |= choose_pass(job) == PASS_SUCCESSORS;
         if (is_skipped < 0)
             return is_skipped;
         if (is_skipped)
@@ -542,6 +575,7 @@ static int copy_entries(copy_state *copier, const jobq_journal_entry *entries, s
     return rc;
 }
 
+/* Copies the queue's key-value records, its journal, and its capacity (maximum number of jobs). */
 static int copy_records(copy_state *copier)
 {
     jobq_capacity_params capacity = {.queue = copier->queue, .read = true};
@@ -549,7 +583,7 @@ static int copy_records(copy_state *copier)
     int rc = visit_keys(copier, COPY_KEYS);
 
     rc = rc ? rc : read_journal(copier, &journal);
-    rc = rc ? rc : reset_coordinator(copier, journal.wake_at_ms, journal.flags);
+    rc = rc ? rc : reset_target_journal(copier, journal.wake_at_ms, journal.flags);
     rc = rc ? rc : copy_entries(copier, journal.entries, journal.entry_count);
     rc = rc ? rc : copy_entries(copier, journal.arrivals, journal.arrival_count);
     rc = rc ? rc : jobq__store_capacity(copier->source, &capacity);
@@ -594,18 +628,20 @@ static int copy_queue(copy_state *copier)
     copier->pass = PASS_SUCCESSORS;
     if (rc == 0 && copier->has_successors)
         rc = visit_state(copier, JOBQ_DELAYED, /* keys_only */ false, copy_page);
-    return rc || !has_records(copier->queue) ? rc : copy_records(copier);
+    return rc || !can_have_keys(copier->queue) ? rc : copy_records(copier);
 }
 
-/* The marker is deleted before the pause, so that no job of a copy can run and be copied again. */
+/* Copies the pauses, deletes the marker, and resumes the target unless the source is paused as a
+ * whole. The marker must be gone before any job can run, or else a repeated copy would bring that
+ * job back. */
 static int finish_target(copy_state *copier)
 {
     jobq_control source = {.action = JOBQ_CONTROL_READ, .out = &copier->page};
-    bool is_paused = false;
+    bool has_global_pause = false;
     int rc = jobq__store_control(copier->source, &source);
 
     for (const jobq_pause *pause = source.pauses; pause && rc == 0; pause = pause->next) {
-        is_paused |= !pause->queue.p;
+        has_global_pause |= !pause->queue.p;
         rc = control_target(
             copier, (jobq_control){.action = JOBQ_CONTROL_PAUSE,
                                    .queue = pause->queue,
@@ -619,9 +655,10 @@ static int finish_target(copy_state *copier)
     /* Pushes from applications' transactions may still be in the journals. A Redis target does not
      * look for them before a new push, so they are applied now to keep their place. */
     for (const jobq_record *record = copier->page.first; record && rc == 0; record = record->next)
-        jobq__coordinator_catch_up(copier->target, record->queue, CLAIM_MS);
-    return rc || is_paused ? rc
-                           : control_target(copier, (jobq_control){.action = JOBQ_CONTROL_RESUME});
+        jobq__coordinator_catch_up(copier->target, record->queue, CATCH_UP_TIMEOUT_MS);
+    if (rc || has_global_pause)
+        return rc;
+    return control_target(copier, (jobq_control){.action = JOBQ_CONTROL_RESUME});
 }
 
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
@@ -631,11 +668,11 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
         .source = source, .target = target, .progress = progress, .user_data = user_data};
     int rc;
 
-    source->config.migrate = false;
-    rc = check_source(&copier);
+    source->config.migrate = false; /* never create or upgrade the schema of the source */
+    rc = check_and_count_source(&copier);
     rc = rc ? rc : check_target(&copier);
     rc = rc ? rc : control_target(&copier, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
-    if (rc == 0 && copier.marked_at_ms)
+    if (rc == 0 && copier.unfinished_copy_at_ms)
         rc = visit_queues(&copier, target, delete_queue);
     rc = rc ? rc : jobq__txn_run(target, JOBQ__INDEX_QUEUE, put_marker, NULL);
     rc = rc ? rc : jobq__store_now(source, &copier.started_at_ms);

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies a store into another one of any kind (doc/operations/moving.md).
+ * Copies all jobs and related data from one store to another, for example from Redis to PostgreSQL
+ * (doc/operations/moving.md).
  */
 #ifndef JOBQ_API_ADMIN_COPY_H
 #define JOBQ_API_ADMIN_COPY_H
 
 #include "driver/driver.h"
 
-/* What a store contains. `records` counts keys, journal entries and failure-hook jobs. */
+/* The number of jobs in a store by state. `records` counts everything else: key-value pairs (such
+ * as limits and schedules), unprocessed job events, and pending `failed` callbacks. */
 typedef struct {
     int64_t waiting, dead, done, records;
 } jobq__contents;

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * Deletes jobs by id ("jobqueue forget ID..."). Each job is deleted atomically, so an interrupted
- * call can safely be repeated. The steps are:
+ * call can safely be repeated. It works in four stages:
  *
- * 1. One store call deletes all plain jobs: those without steps that are in no flow (a chain, batch
- *    or graph).
+ * 1. One store call deletes all "plain" jobs: those that have no steps (stored results of parts of
+ *    a handler) and are in no flow (a chain, batch or graph).
  * 2. The other jobs are read one by one. A job stays if it has pending undos, that is, steps that
- *    may still have to be compensated. A second call deletes the rest, unless they have run since.
+ *    may still have to be compensated, unless `without_undo` is set. A second call deletes the
+ *    rest, unless they have run since.
  * 3. Ids that were not found may belong to done jobs. These are deleted with their summaries, the
- *    short records of which the history consists.
- * 4. The id of a flow stands for its dead jobs.
+ *    short records of which the history of done jobs consists.
+ * 4. For each id that names a flow, the flow's dead jobs go through stages 1 and 2.
  */
 #include "api/admin/delete.h"
 
@@ -26,12 +27,18 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* The results that a target has besides those of the store. */
-enum { IS_DUPLICATE = 1, IS_FLOW = 2 };
+/* The result for an id is 0 (deleted), JOBQ_ENOTFOUND, or one of these. */
+enum {
+    UNDECIDED = JOBQ_EPENDING, /* also the store's answer for a job that is not plain */
+    KEPT_FOR_UNDOS = JOBQ_EINCOMPLETE,
+    IS_DUPLICATE = 1, /* the same id occurs earlier in the list */
+    IS_FLOW = 2
+};
 
+/* One of the ids to delete. */
 typedef struct {
     jobq_slice id;
-    int result;       /* JOBQ_EPENDING until the job has been handled */
+    int result;       /* see the enumeration above */
     jobq_slice queue; /* set if a flow or child jobs have to learn about the deletion */
     bool may_be_done; /* it was not found in another state, so it may have a summary */
     int64_t fence;    /* its delivery number when it was read, which shows if it has run since */
@@ -39,10 +46,10 @@ typedef struct {
 
 typedef struct {
     jobq_queue *queue;
-    jobq_update_params update;
-    deletion_target *targets,
-        **sorted; /* in the caller's order, and sorted by id without duplicates */
-    size_t count, distinct;
+    jobq_update_params update; /* the template for each store call */
+    deletion_target *targets;  /* in the caller's order */
+    deletion_target **sorted;  /* by id, without duplicates */
+    size_t count, sorted_count;
     jobq_slice *ids; /* the array of update.ids */
     int64_t *fences; /* the array of update.fences */
     bool without_undo;
@@ -54,6 +61,7 @@ static int compare_id(const void *id, const void *element)
     return jobq__slice_compare(*(const jobq_slice *)id, (*(deletion_target *const *)element)->id);
 }
 
+/* Orders by id. Equal ids keep the caller's order. */
 static int compare_targets(const void *left, const void *right)
 {
     const deletion_target *a = *(deletion_target *const *)left,
@@ -63,6 +71,7 @@ static int compare_targets(const void *left, const void *right)
     return order ? order : (a > b) - (a < b);
 }
 
+/* Allocates the arrays, creates a target for each id, and marks the flows and duplicates. */
 static int add_targets(deletion *bulk, const char *const *ids, size_t n)
 {
     bulk->targets = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(deletion_target));
@@ -76,44 +85,48 @@ static int add_targets(deletion *bulk, const char *const *ids, size_t n)
         deletion_target *target = &bulk->targets[bulk->count];
 
         target->id = jobq__slice_text(ids[bulk->count] ? ids[bulk->count] : "");
-        target->result = jobq_id_is_flow(target->id.p, target->id.n) ? IS_FLOW : JOBQ_EPENDING;
+        target->result = jobq_id_is_flow(target->id.p, target->id.n) ? IS_FLOW : UNDECIDED;
         bulk->sorted[bulk->count] = target;
     }
     qsort(bulk->sorted, n, sizeof(deletion_target *), compare_targets);
     for (size_t i = 0; i < n; i++)
-        if (i > 0 && jobq__slice_equal(bulk->sorted[i]->id, bulk->sorted[bulk->distinct - 1]->id))
+        if (i > 0 &&
+            jobq__slice_equal(bulk->sorted[i]->id, bulk->sorted[bulk->sorted_count - 1]->id))
             bulk->sorted[i]->result = IS_DUPLICATE;
         else
-            bulk->sorted[bulk->distinct++] = bulk->sorted[i];
+            bulk->sorted[bulk->sorted_count++] = bulk->sorted[i];
     return 0;
 }
 
-/* Asks the store to delete the targets that have no result yet, and records its answers. With
- * `only_plain`, it answers JOBQ_EPENDING for the jobs that are not plain. */
-static int delete_pending(const deletion *bulk, unsigned states, bool only_plain)
+/* Asks the store to delete the UNDECIDED targets, and saves its answers as their results. With
+ * `only_plain`, the jobs that are not plain stay UNDECIDED. */
+static int delete_undecided(const deletion *bulk, unsigned states, bool only_plain)
 {
     jobq_update_params update = bulk->update;
     int rc;
 
     update.states = states;
     update.only_plain = only_plain;
+    /* A job that has run since its undos were checked may have new ones. Given the fences, the
+     * store leaves such a job alone. */
     if (!only_plain && !bulk->without_undo && states != JOBQ__ONLY_DONE)
         update.fences = bulk->fences;
     for (size_t i = 0; i < bulk->count; i++)
-        if (bulk->targets[i].result == JOBQ_EPENDING) {
+        if (bulk->targets[i].result == UNDECIDED) {
             bulk->fences[update.count] = bulk->targets[i].fence;
             bulk->ids[update.count++] = bulk->targets[i].id;
         }
     rc = jobq__store_update_jobs(bulk->queue->store, &update);
     for (size_t i = 0; i < bulk->count && rc == 0; i++)
-        if (bulk->targets[i].result == JOBQ_EPENDING)
+        if (bulk->targets[i].result == UNDECIDED)
             bulk->targets[i].result = *update.results++;
     return rc;
 }
 
-/* Cancels the job's child jobs. This comes first, because the links to them are deleted with their
- * parent. A parent that starts in between restarts them. */
-static void withdraw_children(deletion *bulk, deletion_target *target, const jobq_record *record)
+/* Cancels the job's child jobs, and sets target->queue if it has any or is in a flow
+ * (`is_journaled`). This must precede the deletion, which removes the links to the children. If the
+ * job starts in between, it restarts them. */
+static void cancel_children(deletion *bulk, deletion_target *target, const jobq_record *record)
 {
     const jobq__cancelled_job job = jobq__cancelled_job_of(record);
 
@@ -122,6 +135,8 @@ static void withdraw_children(deletion *bulk, deletion_target *target, const job
         target->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
 }
 
+/* Reads a job that is not plain. If it cannot be deleted, this sets its result. Otherwise the
+ * target stays UNDECIDED, and its child jobs are cancelled. Returns 0 or an error code. */
 static int prepare_deletion(deletion *bulk, deletion_target *target, unsigned states)
 {
     jobq_batch found = {0};
@@ -134,11 +149,11 @@ static int prepare_deletion(deletion *bulk, deletion_target *target, unsigned st
     if (!job || job->state == JOBQ_RESERVED || !(states & JOBQ_STATE_BIT(job->state))) {
         target->result = JOBQ_ENOTFOUND;
     } else if (undos.pending > 0) {
-        target->result = JOBQ_EINCOMPLETE;
+        target->result = KEPT_FOR_UNDOS;
     } else if (rc == 0) {
         target->fence = job->fence;
         if (!bulk->update.dry_run)
-            withdraw_children(bulk, target, job);
+            cancel_children(bulk, target, job);
     }
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
@@ -157,16 +172,17 @@ static void catch_up_queues(const deletion *bulk)
         }
 }
 
+/* Runs stages 1 and 2. */
 static int delete_jobs(deletion *bulk, unsigned states)
 {
-    int rc = delete_pending(bulk, states, /* only_plain */ true);
+    int rc = delete_undecided(bulk, states, /* only_plain */ true);
 
     for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count && rc == 0;
          target++)
-        if (target->result == JOBQ_EPENDING)
+        if (target->result == UNDECIDED)
             rc = prepare_deletion(bulk, target, states);
     if (rc == 0)
-        rc = delete_pending(bulk, states, /* only_plain */ false);
+        rc = delete_undecided(bulk, states, /* only_plain */ false);
     if (rc == 0)
         catch_up_queues(bulk);
     return rc;
@@ -178,8 +194,8 @@ static int delete_jobs(deletion *bulk, unsigned states)
 static int select_summary(void *context, const jobq__ended_attempt *summary)
 {
     const deletion *bulk = context;
-    deletion_target **found =
-        bsearch(&summary->id, bulk->sorted, bulk->distinct, sizeof(deletion_target *), compare_id);
+    deletion_target **found = bsearch(&summary->id, bulk->sorted, bulk->sorted_count,
+                                      sizeof(deletion_target *), compare_id);
 
     if (!found || !(*found)->may_be_done)
         return 0;
@@ -187,10 +203,12 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     return !bulk->update.dry_run;
 }
 
-/* Marks the queues that may have a summary of the job. The store knows that of a retained job, and
- * a generated id shows the one that it was pushed to. Returns 1, 0 if it can be any queue, or an
- * error code. */
-static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues, bool *marks)
+/* Finds the queues whose history may have the job's summary, and sets their elements of
+ * `must_search`. If the done job is still stored, its queue is known. Otherwise a generated id
+ * contains a hash of the queue that it was pushed to. Returns 1 if that narrows the search, 0 if
+ * all queues must be searched, or an error code. */
+static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues,
+                       bool *must_search)
 {
     jobq_batch found = {0};
     bool is_known = false;
@@ -198,12 +216,12 @@ static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queu
     int rc;
 
     if (jobq__check_id(id.p, id.n) < 0)
-        return 1;
+        return 1; /* no queue can have an invalid id */
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
     for (const jobq_record *listed = queues->first; listed; listed = listed->next, i++)
         if (found.first ? jobq__slice_equal(found.first->queue, listed->queue)
                         : jobq__id_has_queue_tag(id, listed->queue))
-            is_known = marks[i] = true;
+            is_known = must_search[i] = true;
     jobq__batch_free(&found);
     return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : is_known;
 }
@@ -221,24 +239,24 @@ static bool has_missing_job(const deletion *bulk)
 static int delete_done_in(deletion *bulk, const jobq_batch *queues)
 {
     jobq__store *store = bulk->queue->store;
-    bool *marks = jobq_batch_alloc(&bulk->memory, (queues->count + 1) * sizeof(bool));
+    bool *must_search = jobq_batch_alloc(&bulk->memory, (queues->count + 1) * sizeof(bool));
     int rc, knows_queues = 1;
 
-    if (!marks)
+    if (!must_search)
         return jobq__error_nomem();
     for (size_t i = 0; i < bulk->count && knows_queues > 0; i++)
         if (bulk->targets[i].may_be_done)
-            knows_queues = mark_queues(store, bulk->targets[i].id, queues, marks);
+            knows_queues = mark_queues(store, bulk->targets[i].id, queues, must_search);
     if (knows_queues < 0)
         return knows_queues;
 
-    rc = delete_pending(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
+    rc = delete_undecided(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
     for (const jobq_record *listed = queues->first; listed && rc == 0 && knows_queues;
          listed = listed->next)
-        if (*marks++)
+        if (*must_search++)
             rc = jobq__summaries_delete(store, listed->queue, select_summary, bulk);
 
-    /* A job that is not in the queue of its id may have been moved. */
+    /* Fall back to searching all queues. A job that is still missing may have been moved. */
     if (rc == 0 && (!knows_queues || has_missing_job(bulk)))
         rc = jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
     return rc;
@@ -253,7 +271,7 @@ static int delete_done(deletion *bulk)
 
     for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count; target++)
         if (target->result == JOBQ_ENOTFOUND) {
-            target->result = JOBQ_EPENDING;
+            target->result = UNDECIDED;
             has_any = target->may_be_done = true;
         }
     if (!has_any)
@@ -271,6 +289,7 @@ typedef struct {
     char kept_id[JOBQ_ID_SIZE]; /* a member with pending undos, or "" */
 } flow_deletion;
 
+/* Deletes one page of a flow's jobs for jobq__flow_update, and fills page->results. */
 static int delete_members(void *context, jobq_update_params *page)
 {
     flow_deletion *flow = context;
@@ -290,7 +309,7 @@ static int delete_members(void *context, jobq_update_params *page)
     rc = rc < 0 ? rc : delete_jobs(&members, page->states);
     for (size_t i = 0; i < members.count && rc == 0; i++) {
         page->results[i] = members.targets[i].result;
-        if (page->results[i] == JOBQ_EINCOMPLETE)
+        if (page->results[i] == KEPT_FOR_UNDOS)
             jobq__format(flow->kept_id, sizeof(flow->kept_id), "%s", ids[i]);
     }
     jobq__batch_free(&members.memory);
@@ -305,7 +324,7 @@ static int64_t delete_flow(const deletion *bulk, deletion_target *target)
         jobq__flow_update(bulk->queue, target->id, bulk->update, delete_members, &flow);
 
     if (*flow.kept_id)
-        target->result = JOBQ_EINCOMPLETE;
+        target->result = KEPT_FOR_UNDOS;
     return affected;
 }
 
@@ -321,8 +340,9 @@ void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Also deletes the flows. Returns the number of affected jobs or an error code. */
-static int64_t collect_results(const deletion *bulk, int *results)
+/* Runs stage 4, and writes 0 or an error code for each id to `results`, which may be NULL. Returns
+ * the number of affected jobs or an error code. */
+static int64_t delete_flows_and_collect_results(const deletion *bulk, int *results)
 {
     int64_t total = 0;
 
@@ -347,17 +367,19 @@ static int64_t collect_results(const deletion *bulk, int *results)
     return total;
 }
 
-/* `rc` is the result of the deletion so far. */
-static int64_t finish(deletion *bulk, int rc, int *results)
+/* Runs stage 4 unless `rc`, the result of the earlier stages, is an error, and frees the memory.
+ * Returns the number of affected jobs or an error code. */
+static int64_t finish_deletion(deletion *bulk, int rc, int *results)
 {
-    const int64_t total =
-        rc < 0 ? jobq__count_if_failed(bulk->queue, rc) : collect_results(bulk, results);
+    const int64_t total = rc < 0 ? jobq__count_if_failed(bulk->queue, rc)
+                                 : delete_flows_and_collect_results(bulk, results);
 
     jobq__batch_free(&bulk->memory);
     return total;
 }
 
-static int begin(deletion *bulk, jobq_queue *queue, const jobq_action *action, unsigned states)
+static int init_deletion(deletion *bulk, jobq_queue *queue, const jobq_action *action,
+                         unsigned states)
 {
     *bulk = (deletion){.queue = queue,
                        .update = {JOBQ_UPDATE_DELETE, states, .dry_run = action->dry_run},
@@ -368,22 +390,23 @@ static int begin(deletion *bulk, jobq_queue *queue, const jobq_action *action, u
 int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
     deletion bulk;
-    const int rc = begin(&bulk, queue, action, states);
+    const int rc = init_deletion(&bulk, queue, action, states);
 
-    return finish(&bulk, rc < 0 ? rc : delete_jobs(&bulk, states), action->results);
+    return finish_deletion(&bulk, rc < 0 ? rc : delete_jobs(&bulk, states), action->results);
 }
 
 int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
     deletion bulk;
-    int rc = begin(&bulk, queue, action, states);
+    int rc = init_deletion(&bulk, queue, action, states);
 
+    /* A job that was pushed in an application's database transaction may not be enqueued yet. */
     if (rc == 0 && states != JOBQ__ONLY_DEAD)
         rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = rc < 0 ? rc : delete_jobs(&bulk, states & ~(unsigned)JOBQ__ONLY_DONE);
     if (rc == 0 && states & JOBQ__ONLY_DONE)
         rc = delete_done(&bulk);
-    return finish(&bulk, rc, action->results);
+    return finish_deletion(&bulk, rc, action->results);
 }
 
 int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,

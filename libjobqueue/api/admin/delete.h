@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Deletes jobs by id, for jobq_queue_apply.
+ *
+ * A job is normally not deleted while it has "pending undos": it has run steps whose compensations
+ * (as in a saga) may still be needed.
  */
 #ifndef JOBQ_API_ADMIN_DELETE_H
 #define JOBQ_API_ADMIN_DELETE_H
@@ -12,11 +15,15 @@
     "jobs with pending undos are not deleted; undo them with \"jobqueue cancel ID\", or keep " \
     "their effects with \"jobqueue forget ID --state=any --without-undo\""
 
-/* Implements jobq_queue_delete_ids, with the ids, results and flags of `action`. */
+/* Deletes the jobs in action->ids whose state is in the bit mask `states`. Unless action->results
+ * is NULL, it receives 0 or an error code for each id. Returns the number of deleted jobs or an
+ * error code. */
 int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states);
-/* The same, but neither applies deferred pushes nor deletes summaries. */
+/* The same for jobs that the caller has just read from the store. It does not first enqueue the
+ * pushes from applications' transactions, and leaves the history of done jobs alone. */
 int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states);
-/* Writes the id of a dead job of the flow that has pending undos, or else the flow's own id. */
+/* Finds the job that keeps a flow (a chain, batch or graph) from being deleted: a dead one with
+ * pending undos. Writes its id, or the flow's own id if there is none. */
 void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_out[JOBQ_ID_SIZE]);
 
 #endif

@@ -4,6 +4,9 @@
  * schedules and flows. Each check reports "findings", which consist of a severity, a text and
  * advice. The checks here work on every store. Each driver adds its own, such as durability,
  * eviction and disk space.
+ *
+ * A check that returns an int returns 0 even if it finds problems. An error code means that it
+ * could not read the store, and ends the run.
  */
 #include <inttypes.h>
 #include <jobqueue/flow.h>
@@ -39,11 +42,14 @@ enum {
 typedef struct {
     jobq_queue *queue;
     void (*found)(void *user_data, const jobq_finding *finding);
+    /* Optional. Provides a queue's cached statistics, or returns false if it has none. */
     bool (*get_stats)(void *user_data, const char *name, int64_t *values_out);
     void *user_data;
     int problems, flow_findings;
-    int64_t slowest_us, skew_ms, uncertainty_ms;
-    jobq_workers *workers;
+    int64_t slowest_us;     /* the longest round trip to the store */
+    int64_t skew_ms;        /* how far the store's clock is ahead of this host's */
+    int64_t uncertainty_ms; /* the possible error of skew_ms */
+    jobq_workers *workers;  /* the live workers; NULL if they could not be read */
     jobq_limits *paused_queues;
 } doctor_run;
 
@@ -65,7 +71,7 @@ static void report_finding(doctor_run *run, jobq_finding_severity severity, cons
 }
 
 /* Advice about a server or its log does not apply to a file-based store. */
-static bool is_file(const doctor_run *run)
+static bool is_file_store(const doctor_run *run)
 {
     return jobq__store_driver(run->queue->store)->features & JOBQ_FEATURE_FILE;
 }
@@ -94,9 +100,9 @@ static const char *advice_for(const doctor_run *run, const struct jobq_error *er
         return check_dsn;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(advice_by_code); i++)
         if (advice_by_code[i].code == error->code &&
-            !(is_file(run) && error->code == JOBQ_ECONNECT))
+            !(is_file_store(run) && error->code == JOBQ_ECONNECT))
             return advice_by_code[i].text;
-    return is_file(run) ? check_file : "check the server's log";
+    return is_file_store(run) ? check_file : "check the server's log";
 }
 
 /* Reports the last error as a finding, preserves it and returns `rc`. */
@@ -175,7 +181,9 @@ static void check_clock(doctor_run *run)
 
 /* ---- schema, lease --------------------------------------------------------------------------- */
 
-static void check_schema(doctor_run *run)
+/* Reads run->workers for the later checks. The read needs a current schema, so it also tests
+ * that. */
+static void load_workers_and_check_schema(doctor_run *run)
 {
     if (jobq_queue_workers(run->queue, &run->workers) < 0) {
         report_finding(run, JOBQ_FINDING_PROBLEM, "schema",
@@ -187,8 +195,10 @@ static void check_schema(doctor_run *run)
                    "the schema is up to date for libjobqueue %s", jobq_version());
 }
 
-/* A worker renews its lease after a third of its length. A failed renewal must be retried within
- * the remaining two thirds, on a connection that also carries all other traffic. */
+/* Checks that leases are long enough for the store's latency. A lease is the time after which a
+ * silent worker counts as dead and loses its jobs. A worker renews it after a third of its length.
+ * A failed renewal must be retried within the remaining two thirds, on a connection that also
+ * carries all other traffic. */
 static void check_lease(doctor_run *run)
 {
     const int64_t timeout = run->queue->conf->s.read_timeout_ms;
@@ -239,6 +249,7 @@ static const char *format_attribution(const doctor_run *run, const jobq_limit *p
     return out;
 }
 
+/* Reports the pauses that apply only to the jobs with some name, tag, argument or group. */
 static int check_job_pauses(doctor_run *run)
 {
     char text[ATTRIBUTION_SIZE];
@@ -308,8 +319,9 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
     return false;
 }
 
-/* Reports jobs that were postponed for lack of a handler and that no live worker can run. They are
- * delayed by at most a minute, so only the first page of delayed jobs is inspected. */
+/* Reports jobs that were postponed ("snoozed") for lack of a handler and that no live worker can
+ * run. They are delayed by at most a minute, so only the first page of delayed jobs is
+ * inspected. */
 static int check_handlers(doctor_run *run, const char *queue)
 {
     const jobq_info *first = NULL;
@@ -354,8 +366,9 @@ typedef struct {
     size_t jobs;        /* inspected in the current state */
 } payload_check;
 
-/* Returns 1 if the sample is complete. It ends with the first page that has a large payload,
- * because a store may read the payloads internally. */
+/* Reports each job name with a large payload once. The page comes without such payloads, and
+ * `omitted_bytes` is their size. Returns 1 to stop the listing, or 0 for another page. It stops at
+ * the first page with a large payload, because the store may still have to read them internally. */
 static int report_large_payloads(void *context, const jobq_batch *page)
 {
     payload_check *sample = context;
@@ -383,6 +396,7 @@ static int report_large_payloads(void *context, const jobq_batch *page)
     return has_large || sample->jobs >= SAMPLE_SIZE;
 }
 
+/* Looks for large payloads among the first jobs of each state that has any. */
 static int check_payloads(doctor_run *run, const char *queue, const int64_t *stats)
 {
     const int64_t counts[JOBQ_STATES] = {[JOBQ_READY] = stats[JOBQ_STAT_READY],
@@ -390,7 +404,7 @@ static int check_payloads(doctor_run *run, const char *queue, const int64_t *sta
                                          [JOBQ_BLOCKED] = stats[JOBQ_STAT_BLOCKED],
                                          [JOBQ_DEAD] =
                                              stats[JOBQ_STAT_DEAD] + stats[JOBQ_STAT_CANCELLED],
-                                         [JOBQ_DONE] = 1 /* not counted */};
+                                         [JOBQ_DONE] = 1 /* unknown, so assume some */};
     jobq_list_params list = {
         .queue = jobq__slice_text(queue), .limit = PAYLOAD_PAGE, .omits_large = true};
     payload_check sample = {.run = run, .queue = queue};
@@ -420,7 +434,8 @@ static void check_capacity(doctor_run *run, const char *name, const int64_t *sta
                        stats[JOBQ_STAT_CAPACITY]);
 }
 
-/* Flows that span several queues rely on numbered messages between those queues. */
+/* Reports lost or stuck messages between queues. A flow (a chain, batch or graph) whose jobs are in
+ * several queues needs them to advance. They are numbered, so a gap reveals a loss. */
 static void check_flow_messages(doctor_run *run, const char *name)
 {
     jobq__outbox_health health;
@@ -466,6 +481,7 @@ static int check_queue(doctor_run *run, const char *name)
             jobq__plural(waiting),
             format_attribution(run, jobq_limits_find_pause(run->paused_queues, name), text));
     check_capacity(run, name, stats);
+    /* The coordinator is the part of the workers that applies limits, schedules and flows. */
     run->problems += jobq__coordinator_check(run->queue->store, name, run->found, run->user_data);
     check_flow_messages(run, name);
     jobq__format(advice, sizeof(advice),
@@ -488,7 +504,8 @@ static int check_queue(doctor_run *run, const char *name)
     return rc < 0 ? rc : check_payloads(run, name, stats);
 }
 
-/* Listings leave these queues out. If the names cannot be read, check_workers reports that. */
+/* Reports queues whose stored name is invalid, which jobq_queue_names leaves out. A read error is
+ * ignored, because check_all_queues has just read the names and reports such errors. */
 static void check_queue_names(doctor_run *run)
 {
     jobq_batch queues = {0};
@@ -503,7 +520,7 @@ static void check_queue_names(doctor_run *run)
     jobq__batch_free(&queues);
 }
 
-static int check_workers(doctor_run *run)
+static int check_all_queues(doctor_run *run)
 {
     const int problems_before = run->problems;
     char **names;
@@ -525,7 +542,9 @@ static int check_workers(doctor_run *run)
 
 /* ---- schedules ------------------------------------------------------------------------------- */
 
-/* Pausing a queue and deleting a declaration are deliberate, so they are only notes. */
+/* Reports a schedule that has missed its run. `held` is the reason why workers hold it back, or
+ * NULL. Two reasons are deliberate, and therefore only notes: the queue is paused, or the
+ * application's code no longer declares the schedule. */
 static void report_overdue(doctor_run *run, const jobq_schedule_info *schedule)
 {
     const char *held = schedule->held;
@@ -574,6 +593,7 @@ static int check_schedules(doctor_run *run)
 
 /* ---- history --------------------------------------------------------------------------------- */
 
+/* Reports the size of the history of done jobs, and whether its size limit evicts recent ones. */
 static int check_history(doctor_run *run)
 {
     const double hour_ms = 3600000, megabyte = 1 << 20;
@@ -637,7 +657,8 @@ _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
                    (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
                "driver severities must match the public ones");
 
-/* This also runs after a failed connection, because the driver may be able to explain it. */
+/* Reports the driver's own findings. This also runs after a failed connection, because the driver
+ * may be able to explain it. */
 static int run_driver_checks(doctor_run *run)
 {
     jobq_batch batch = {0};
@@ -653,15 +674,17 @@ static int run_driver_checks(doctor_run *run)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-/* The other checks would advise resuming an unfinished copy, whose jobs must not run. */
+/* Checks the queues, pauses, schedules, history and flows. If the store is the target of an
+ * unfinished "jobqueue copy", only that is reported. The other checks would advise resuming the
+ * store, but its jobs must not run. */
 static int check_contents(doctor_run *run)
 {
-    int64_t copied_at_ms = 0;
-    int rc = jobq__copy_read_marker(run->queue->store, &copied_at_ms);
+    int64_t unfinished_copy_at_ms = 0;
+    int rc = jobq__copy_read_marker(run->queue->store, &unfinished_copy_at_ms);
 
     if (rc < 0)
         return report_error(run, "store", rc);
-    if (copied_at_ms) {
+    if (unfinished_copy_at_ms) {
         report_finding(run, JOBQ_FINDING_PROBLEM, "copy",
                        "run \"jobqueue copy\" again, unless it is still running",
                        "the store is an unfinished copy, so no job runs");
@@ -671,7 +694,7 @@ static int check_contents(doctor_run *run)
     rc = jobq_queue_paused_queues(run->queue, &run->paused_queues);
     if (rc < 0)
         return report_error(run, "paused", rc);
-    rc = check_workers(run);
+    rc = check_all_queues(run);
     rc = rc < 0 ? rc : check_job_pauses(run);
     rc = rc < 0 ? rc : check_worker_pauses(run);
     rc = rc < 0 ? rc : check_schedules(run);
@@ -702,7 +725,7 @@ int jobq_queue_doctor_with_stats(
     }
 
     check_clock(&run);
-    check_schema(&run);
+    load_workers_and_check_schema(&run);
     check_lease(&run);
     rc = run_driver_checks(&run);
     if (rc < 0)

@@ -2,19 +2,25 @@
  *
  * Implements erasure: deletes one person's jobs in all states, with the data derived from them, for
  * example after a GDPR request (rule F10 in doc/reference/behaviour.md). action.c calls this for a
- * command such as "jobqueue forget --state=any --tag=user:42". A round of it has three parts:
+ * command such as "jobqueue forget --state=any --tag=user:42". One pass over the store (a "round")
+ * has three parts:
  *
  * 1. It finds the matching jobs, and marks them as erased in their flows (chains, batches and
  *    graphs; erase_flows.h). That comes first, so that no flow takes a deletion for a failure, and
- *    so that an interrupted erasure can be repeated. It also finds the jobs that must stay, because
- *    other people's jobs need them (erase_related.h) or their steps may still have to be
- *    compensated (erase_undos.h).
+ *    so that an interrupted erasure can be repeated. It also finds the jobs that must be kept,
+ *    because other people's jobs need them (erase_related.h) or their effects may still have to be
+ *    compensated ("undone"; erase_undos.h).
  * 2. It deletes the jobs (remove.h) and their failure hooks. A failure hook is an internal job that
  *    runs a dead job's `failed` callback, and contains its error message.
  * 3. It deletes the flows that had no other jobs.
  *
- * If workers are running, a second round removes what jobs have stored meanwhile. Finally, the
- * framework's own records are erased, such as Laravel's failed_jobs (external_records.h).
+ * If workers are running, a second round removes what jobs have stored meanwhile, such as their
+ * summaries (their entries in the history of done jobs). Finally, the framework's own records are
+ * erased, such as Laravel's failed_jobs (external_records.h).
+ *
+ * Part 1 collects three sets of ids: `matched` has the jobs that match the filter, `in_flows` those
+ * of which a flow stores a matching copy, and `derived` their child jobs and callbacks.
+ * jobq__erasure_has_job tells whether a job is in one of these sets and need not be kept.
  */
 #include "api/admin/erase.h"
 
@@ -57,7 +63,7 @@ static void catch_up_queues(const jobq__erasure *erasure)
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-static int note_job(void *context, const jobq_info *job)
+static int add_matching_job(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
     int rc = jobq__id_set_add(&erasure->matched, job->record->id);
@@ -66,11 +72,12 @@ static int note_job(void *context, const jobq_info *job)
     return rc < 0 ? rc : jobq__erasure_add_member(erasure, job);
 }
 
+/* Adds all jobs that match the filter to `matched`. */
 static int find_jobs(jobq__erasure *erasure)
 {
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
     const int rc = jobq__action_scan(erasure->run, &erasure->selection, /* has_budget */ false,
-                                     cursor, note_job, erasure);
+                                     cursor, add_matching_job, erasure);
 
     jobq__id_set_sort(&erasure->in_flows);
     /* Count the jobs that exist only within a flow. The others are counted when deleted. */
@@ -83,8 +90,11 @@ static int find_jobs(jobq__erasure *erasure)
     return rc;
 }
 
-/* A done job may have matched by its summary or by its result in a flow. Any other job is compared
- * again, because a push may have replaced its payload. */
+/* Returns 1 if the erasure applies to the job, 0 if not, or an error code.
+ *
+ * For a done job, the sets of part 1 suffice, because only its summary or its result in a flow may
+ * match. Any other job that is not derived is compared with the filter again, because a push may
+ * have replaced its payload. */
 static int is_selected(jobq__erasure *erasure, const jobq_info *job)
 {
     const jobq_record *record = job->record;
@@ -99,8 +109,10 @@ static int is_selected(jobq__erasure *erasure, const jobq_info *job)
     return jobq__selection_matches(&erasure->selection, job, erasure->store);
 }
 
-/* A job is examined again, because it may have been pushed or moved since all jobs were read. */
-static int must_delete(void *context, const jobq_info *job)
+/* Returns 1 to delete the job, 0 to leave it, or an error code. Sets `keeps_selected_job` if the
+ * erasure applies to the job but must keep it. The reasons to keep a job are checked again, because
+ * it may have been pushed or moved since part 1. */
+static int decide_deletion(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
     const jobq_slice id = job->record->id;
@@ -119,12 +131,14 @@ static int must_delete(void *context, const jobq_info *job)
     return 0;
 }
 
+/* Runs an ordinary deletion over all jobs, with decide_deletion in place of the user's filter. In a
+ * dry run, that only counts them. */
 static int delete_jobs(jobq__erasure *erasure)
 {
     int rc;
 
     erasure->run->selection =
-        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = must_delete, .context = erasure};
+        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = decide_deletion, .context = erasure};
     rc = jobq__remove_matches(erasure->run);
     erasure->run->selection = erasure->selection;
     return rc;
@@ -132,6 +146,8 @@ static int delete_jobs(jobq__erasure *erasure)
 
 /* ---- failure hooks --------------------------------------------------------------------------- */
 
+/* Deletes a hook unless it has just started. Its job is added to `jobs_without_hook`, so that the
+ * framework is later told to do the hook's cleanup, such as releasing locks. */
 static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
 {
     int result = 0;
@@ -142,8 +158,10 @@ static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, 
     return rc < 0 || result < 0 ? rc : jobq__id_set_add(&erasure->run->jobs_without_hook, job_id);
 }
 
-/* The hook of a job that was deleted earlier can still match by its tags or its error message. */
-static int delete_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
+/* Deletes the hook of the job `job_id` if that job is being erased, or reports it if it is
+ * running. */
+static int delete_hook_if_selected(jobq__erasure *erasure, const jobq_record *hook,
+                                   jobq_slice job_id)
 {
     const jobq_push push = {.id = job_id,
                             .queue = jobq__failure_hook_source_queue(hook->queue),
@@ -152,6 +170,8 @@ static int delete_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_sli
                             .body = hook->body};
     int matches = jobq__erasure_has_job(erasure, job_id);
 
+    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
+     * It cannot match by an argument, because its payload is not that of the job. */
     if (!matches && !erasure->selection.filter.arg && !jobq__erasure_keeps_job(erasure, job_id))
         matches = jobq__selection_matches_push(&erasure->selection, &push, hook->enqueued_at_ms);
     if (matches <= 0)
@@ -173,13 +193,15 @@ static int delete_hooks_of_page(void *context, const jobq_batch *page)
         jobq__dead_job job = {0};
 
         if (jobq__failure_hook_read(hook->body, &arena, &job))
-            rc = delete_hook(context, hook, job.id);
+            rc = delete_hook_if_selected(context, hook, job.id);
     }
     jobq__arena_free(&arena);
     return rc;
 }
 
-static int delete_hooks(jobq__erasure *erasure, bool reports_running)
+/* Deletes the selected hooks, which wait in internal queues. With `includes_running`, it also
+ * reports those that cannot be deleted because they are running. */
+static int delete_hooks(jobq__erasure *erasure, bool includes_running)
 {
     static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
     jobq_batch queues = {0};
@@ -191,7 +213,7 @@ static int delete_hooks(jobq__erasure *erasure, bool reports_running)
                 .queue = listed->queue, .state = states[i], .limit = PAGE_ITEMS};
 
             if (jobq__queue_is_internal(listed->queue) &&
-                (reports_running || states[i] != JOBQ_RESERVED))
+                (includes_running || states[i] != JOBQ_RESERVED))
                 rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
         }
     }
@@ -201,7 +223,8 @@ static int delete_hooks(jobq__erasure *erasure, bool reports_running)
 
 /* ---- schedules ------------------------------------------------------------------------------- */
 
-/* A schedule is not removed, because the application may declare it, and it may serve others. */
+/* Reports a schedule that pushes matching jobs. It is not removed, because the application's code
+ * may declare it, and it may serve other people too. */
 static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
 {
     jobq__action_run *run = context;
@@ -221,8 +244,9 @@ static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-/* The flows are searched before the queues, because members move from the former to the latter. */
-static int prepare(jobq__erasure *erasure)
+/* Runs part 1 of a round. The flows are searched before the queues, so that a job which a flow
+ * enqueues meanwhile is not missed. */
+static int find_and_mark_jobs(jobq__erasure *erasure)
 {
     int rc;
 
@@ -240,16 +264,16 @@ static int prepare(jobq__erasure *erasure)
     return rc < 0 ? rc : jobq__erasure_prepare_flows(erasure);
 }
 
-/* Hooks are deleted before their jobs, so that none runs without its job, and again afterwards,
- * because a job may have died in between. */
-static int erase(jobq__erasure *erasure)
+/* Runs parts 2 and 3 of a round. Hooks are deleted before their jobs, so that none runs without its
+ * job, and again afterwards, because a job may have died in between. */
+static int delete_jobs_hooks_and_flows(jobq__erasure *erasure)
 {
     bool has_remaining_jobs;
-    int rc = delete_hooks(erasure, /* reports_running */ false);
+    int rc = delete_hooks(erasure, /* includes_running */ false);
 
     rc = rc < 0 ? rc : delete_jobs(erasure);
     has_remaining_jobs = erasure->run->action->skipped > 0 || erasure->keeps_selected_job;
-    rc = rc < 0 ? rc : delete_hooks(erasure, /* reports_running */ true);
+    rc = rc < 0 ? rc : delete_hooks(erasure, /* includes_running */ true);
     if (rc < 0)
         return rc;
     catch_up_queues(erasure);
@@ -262,14 +286,16 @@ static int run_round(jobq__erasure *erasure)
 
     jobq__erasure_reset_round(erasure);
     rc = jobq__store_queues(erasure->store, &erasure->queues);
-    rc = rc < 0 ? rc : prepare(erasure);
+    rc = rc < 0 ? rc : find_and_mark_jobs(erasure);
     if (rc == 0)
-        rc = erasure->run->action->dry_run ? delete_jobs(erasure) : erase(erasure);
+        rc = erasure->run->action->dry_run ? delete_jobs(erasure)
+                                           : delete_jobs_hooks_and_flows(erasure);
     return rc;
 }
 
-/* A job that has ended just before or during a round may leave its summary or result after it.
- * Returns 1 if that is possible, 0 or an error code. */
+/* Returns 1 if a second round is needed, 0 if not, or an error code. While workers run, a job that
+ * has just ended may store its summary or result after the first round. If something was skipped,
+ * the user has to repeat the erasure anyway. */
 static int needs_second_round(const jobq__action_run *run)
 {
     jobq_workers *workers = NULL;
@@ -292,6 +318,8 @@ static bool loses_external_record(jobq__erasure *erasure, jobq_slice id)
            jobq__id_set_has(&erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS], id);
 }
 
+/* Collects the ids of the erased jobs, and of those that have failed with the error of one
+ * (`failed_with_match`), and has the framework delete its records of them. */
 static int erase_external_records(jobq__erasure *erasure)
 {
     jobq__id_set ids = {0};
@@ -334,9 +362,12 @@ int jobq__erase_matches(jobq__action_run *run)
     const int64_t budget_ms = run->action->budget_ms;
     int rc;
 
+    /* Also select the jobs that flows enqueue during the erasure, and those that only inherit the
+     * matching argument from an earlier job. */
     erasure.selection.includes_late_members = erasure.selection.follows_origins = true;
-    run->action->budget_ms = 0; /* the ids that a round has found would not fit into a cursor */
-    jobq__queue_flush_metrics(run->queue);
+    /* Lift the time limit. A later call could not continue without the sets of ids. */
+    run->action->budget_ms = 0;
+    jobq__queue_flush_metrics(run->queue); /* writes the summaries that this handle has buffered */
     rc = run_rounds(&erasure);
     run->action->budget_ms = budget_ms;
     jobq__erasure_report_related(&erasure);

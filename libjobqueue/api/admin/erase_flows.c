@@ -12,6 +12,11 @@
  *
  * A flow's records are keys of its "home" queue: a summary with its state, a node with the payload
  * and dependents of each member, and an outline of its structure (orchestration/flows/format.h).
+ *
+ * In a node, `push` is the encoded job, and is empty once that job has been enqueued. Members are
+ * identified by an index, and the flow's callbacks have the indexes from JOBQ__FIRST_CALLBACK_INDEX
+ * on. A flow has a `parent` if its members are the child jobs of another job. To "report" something
+ * is to tell the operator that it was not erased.
  */
 #include "api/admin/erase_flows.h"
 
@@ -23,16 +28,17 @@
 
 enum { MEMBERS_PER_COMMIT = 100, KEYS_PER_COMMIT = 500 };
 
+/* A member to erase. New ones are added at the front, so the uncommitted ones come first. */
 typedef struct jobq__erased_member {
     struct jobq__erased_member *next;
     jobq_slice job_id;
     jobq__flow_link flow;
     int64_t index;
-    bool is_stored; /* its flow knows that it is erased */
-    /* Found out while it is stored: */
-    bool is_first_failure; /* the callback `catch` may have its error */
-    bool is_reported;      /* its parent has its outcome */
-    bool has_dependents;   /* that still wait for it */
+    bool is_committed; /* its erasure has been written to its flow */
+    /* Set by erase_member: */
+    bool is_first_failure;   /* the callback `catch` may have its error */
+    bool parent_has_outcome; /* the parent job has received its result or error */
+    bool has_dependents;     /* other members still wait for it */
 } erased_member;
 
 /* A flow that has an erased member or a parent, or that an earlier erasure has discarded. */
@@ -40,7 +46,7 @@ typedef struct jobq__examined_flow {
     struct jobq__examined_flow *next;
     jobq_slice home;
     jobq__flow_summary summary;
-    bool must_discard, is_discarded, is_deleted;
+    bool must_discard, is_discarded, is_deleted; /* set in this order as the erasure proceeds */
 } examined_flow;
 
 /* Makes the slice point to a copy, unless it is absent. Returns false if out of memory. */
@@ -80,6 +86,7 @@ int jobq__erasure_add_member(jobq__erasure *erasure, const jobq_info *job)
     return jobq__id_set_add(&erasure->changed_flows, member->flow.id);
 }
 
+/* Removes the member's payload and error from its flow, and replaces its result with "erased". */
 static void erase_member(jobq__txn *txn, erased_member *member)
 {
     const jobq_slice flow = member->flow.id;
@@ -89,7 +96,7 @@ static void erase_member(jobq__txn *txn, erased_member *member)
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return;
     member->has_dependents = node.dependents.n > 0;
-    member->is_reported = summary.is_reported;
+    member->parent_has_outcome = summary.is_reported;
     member->is_first_failure = jobq__slice_equal(summary.failure.job_id, member->job_id);
     if (node.push.n > 0)
         jobq__node_put(txn, flow, member->index, (jobq__node){.dependents = node.dependents});
@@ -106,12 +113,13 @@ static void erase_member(jobq__txn *txn, erased_member *member)
     }
 }
 
-/* Returns the first member that cannot share a commit with `first`, or NULL. */
+/* Returns the first member that cannot share a commit with `first`, or NULL. A commit covers up to
+ * MEMBERS_PER_COMMIT consecutive members whose flows have the same home queue. */
 static const erased_member *find_end_of_commit(const erased_member *first)
 {
     const erased_member *member = first;
 
-    for (int i = 0; member && !member->is_stored && i < MEMBERS_PER_COMMIT;
+    for (int i = 0; member && !member->is_committed && i < MEMBERS_PER_COMMIT;
          i++, member = member->next)
         if (!jobq__slice_equal(member->flow.home, first->flow.home))
             break;
@@ -146,16 +154,16 @@ static int add_callback_ids(jobq__erasure *erasure, jobq_slice flow, int which)
 }
 
 /* Writes the erasure of the newly found members to their flows. */
-static int store_members(jobq__erasure *erasure)
+static int commit_new_members(jobq__erasure *erasure)
 {
     int rc = 0;
 
-    for (erased_member *member = erasure->members; member && !member->is_stored && rc == 0;) {
+    for (erased_member *member = erasure->members; member && !member->is_committed && rc == 0;) {
         const erased_member *end = find_end_of_commit(member);
 
         rc = jobq__txn_run(erasure->store, member->flow.home, erase_members, member);
         for (; member != end && rc == 0; member = member->next) {
-            member->is_stored = true;
+            member->is_committed = true;
             if (member->is_first_failure)
                 rc = add_callback_ids(erasure, member->flow.id, JOBQ_FLOW_CATCH);
         }
@@ -209,30 +217,32 @@ int jobq__erasure_search_flows(jobq__erasure *erasure)
     const int rc = jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA,
                                         search_key, erasure);
 
-    return rc < 0 ? rc : store_members(erasure);
+    return rc < 0 ? rc : commit_new_members(erasure);
 }
 
 /* ---- discarding flows ------------------------------------------------------------------------ */
 
-/* A member that was skipped has left nothing that could belong to someone else. */
-static bool is_gone(jobq_slice result)
+/* Tests a member's stored result. A skipped member is treated like an erased one, because it has
+ * left nothing that could belong to someone else. */
+static bool is_erased_or_skipped(jobq_slice result)
 {
     return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)) ||
            jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
 
-static int count_if_gone(void *count, jobq_slice home, jobq_kv item)
+static int count_if_erased_or_skipped(void *count, jobq_slice home, jobq_kv item)
 {
     jobq__decoder in = jobq__record_open(item.value);
 
     (void)home;
-    *(int64_t *)count += is_gone(jobq__decode_rest(&in));
+    *(int64_t *)count += is_erased_or_skipped(jobq__decode_rest(&in));
     return 0;
 }
 
-/* Sets `must_discard` if the flow is completely stored and all its members are erased or
- * skipped. */
-static int check_for_other_members(jobq__erasure *erasure, examined_flow *flow)
+/* Sets `must_discard` if all members are erased or skipped, and the flow's creator will store no
+ * more (`is_sealed`). The members are those it was `created` with, and those `added` by its
+ * jobs. */
+static int decide_whether_to_discard(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;
     int64_t gone = 0;
@@ -241,14 +251,17 @@ static int check_for_other_members(jobq__erasure *erasure, examined_flow *flow)
     int rc;
 
     jobq__txn_init(&txn, erasure->store, flow->home);
+    /* An empty member key gives the common prefix of the keys of all results. */
     results = jobq__member_result_key(&txn, summary->id, jobq__slice_text(""), 0);
     rc = txn.error ? txn.error
-                   : jobq__each_key(erasure->store, flow->home, results, count_if_gone, &gone);
+                   : jobq__each_key(erasure->store, flow->home, results, count_if_erased_or_skipped,
+                                    &gone);
     flow->must_discard = summary->is_sealed && gone >= summary->created + summary->added;
     jobq__txn_free(&txn);
     return rc;
 }
 
+/* Called for each flow's summary. Adds the flow to erasure->flows if the erasure may affect it. */
 static int examine_flow(void *context, jobq_slice home, jobq_kv item)
 {
     jobq__erasure *erasure = context;
@@ -269,13 +282,15 @@ static int examine_flow(void *context, jobq_slice home, jobq_kv item)
         return jobq__error_nomem();
     *flow =
         (examined_flow){.next = erasure->flows, .home = home, .must_discard = summary.is_discarded};
+    /* Decode it again, so that the summary points into the lasting copy. */
     jobq__flow_summary_decode(summary.id, item.value, &flow->summary);
     erasure->flows = flow;
-    return summary.parent.p || summary.is_discarded ? 0 : check_for_other_members(erasure, flow);
+    return summary.parent.p || summary.is_discarded ? 0 : decide_whether_to_discard(erasure, flow);
 }
 
-/* The flow has ended, triggers no callback, and neither wakes its parent nor cancels its members,
- * whose failure hooks would run. No member starts (flows/start_check.h). */
+/* Replaces the flow's summary with one that says that it has already ended and informed its parent.
+ * No member starts after that (flows/start_check.h). An ordinary cancellation would instead trigger
+ * callbacks, wake the parent, and run the members' `failed` callbacks. */
 static void store_discarded(jobq__txn *txn, void *user_data)
 {
     const examined_flow *flow = user_data;
@@ -301,6 +316,8 @@ static void store_discarded(jobq__txn *txn, void *user_data)
                                                       .finished_at_ms = txn->now_ms});
 }
 
+/* Adds all members of a flow of child jobs to the jobs to erase. A member's id depends on its
+ * queue, so this adds the id that it would have in each of the flow's queues. */
 static int add_child_ids(jobq__erasure *erasure, const jobq__flow_summary *summary)
 {
     jobq_slice queues = summary->queues, queue;
@@ -330,7 +347,9 @@ static int discard_flow(jobq__erasure *erasure, examined_flow *flow)
     return rc;
 }
 
-/* Goes down one level of child jobs. Returns 1 if it has discarded a flow, 0 or an error code. */
+/* Discards the flows that have `must_discard` or an erased parent. Their members may be parents
+ * too, so the caller repeats this. Returns 1 if it has discarded a flow, 0 if not, or an error
+ * code. */
 static int discard_flows(jobq__erasure *erasure)
 {
     int result = 0;
@@ -350,7 +369,7 @@ static int discard_flows(jobq__erasure *erasure)
 
 int jobq__erasure_prepare_flows(jobq__erasure *erasure)
 {
-    int rc = store_members(erasure);
+    int rc = commit_new_members(erasure);
 
     if (rc < 0)
         return rc;
@@ -366,7 +385,8 @@ int jobq__erasure_prepare_flows(jobq__erasure *erasure)
 
 /* ---- after the jobs are deleted -------------------------------------------------------------- */
 
-/* The summary goes last, because the next erasure would need it to find the rest. */
+/* Deletes one page of the flow's keys, and sets `is_deleted` after the last. The summary goes last,
+ * because after an interruption the next erasure needs it to find the rest. */
 static void delete_page(jobq__txn *txn, void *user_data)
 {
     examined_flow *flow = user_data;
@@ -384,7 +404,8 @@ static void delete_page(jobq__txn *txn, void *user_data)
     }
 }
 
-/* Whether the end of the flow would have triggered a callback that it still has. */
+/* Whether the flow has a callback that counts as triggered but was never enqueued. That happens
+ * because an erasure runs no callbacks. */
 static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
@@ -398,6 +419,7 @@ static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
     return false;
 }
 
+/* Whether a member that depends on `member` has not been enqueued. */
 static bool has_waiting_dependent(jobq__txn *txn, const erased_member *member)
 {
     const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
@@ -415,7 +437,7 @@ static int report_parent(jobq__erasure *erasure, const examined_flow *flow)
     jobq_batch found = {0};
     const int rc = jobq__store_find(erasure->store, flow->home, flow->summary.parent, &found);
 
-    if (rc == 0 && found.first && found.first->has_attachments)
+    if (rc == 0 && found.first && found.first->has_attachments /* such as stored outcomes */)
         jobq__action_skip(erasure->run,
                           "job \"%s\" does not match, but its steps have the outcome of a deleted "
                           "child job; forget it by its id, or let it finish",
@@ -424,6 +446,7 @@ static int report_parent(jobq__erasure *erasure, const examined_flow *flow)
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
+/* Whether the member that `entry` describes depends directly on an erased one. */
 static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_slice flow,
                                   jobq__outline_entry entry)
 {
@@ -454,7 +477,8 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
         const jobq__outline_entry entry = jobq__outline_get(txn, flow, i);
 
         if (!follows_erased_member(erasure, txn, flow, entry) ||
-            is_gone(jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
+            is_erased_or_skipped(
+                jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
             continue;
         jobq__member_id(flow, i, entry.queue, id);
         jobq__action_skip(
@@ -465,11 +489,12 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
     }
 }
 
-/* Only the user can know whether the jobs that do not match belong to the same person. */
+/* Reports the jobs of a remaining flow that do not match, but waited for an erased member or may
+ * have its data. Only the operator can know whether they belong to the same person. */
 static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
 {
     const jobq_slice id = flow->summary.id;
-    bool has_stuck_jobs, is_reported = false;
+    bool has_stuck_jobs, parent_has_outcome = false;
     jobq__txn txn;
     int rc;
 
@@ -478,7 +503,7 @@ static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
     for (const erased_member *member = erasure->members; member && !has_stuck_jobs;
          member = member->next) {
         if (jobq__slice_equal(member->flow.id, id)) {
-            is_reported |= member->is_reported;
+            parent_has_outcome |= member->parent_has_outcome;
             has_stuck_jobs = member->has_dependents && has_waiting_dependent(&txn, member);
         }
     }
@@ -493,7 +518,7 @@ static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
                           "for a deleted job and will not run; forget the flow by its id when it "
                           "has ended",
                           (int)id.n, (const char *)id.p);
-    return rc == 0 && is_reported ? report_parent(erasure, flow) : rc;
+    return rc == 0 && parent_has_outcome ? report_parent(erasure, flow) : rc;
 }
 
 int jobq__erasure_finish_flows(jobq__erasure *erasure, bool has_remaining_jobs)

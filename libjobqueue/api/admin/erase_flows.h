@@ -1,28 +1,35 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of an erasure (erase.c) that concerns flows, including those of child jobs.
+ * Removes one person's data from flows, as part of an erasure, which deletes that person's jobs
+ * with the data derived from them (erase.c).
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). A
- * flow is a chain, batch or graph of jobs, which are its "members".
+ * A flow is a chain, batch or graph of jobs, its "members". The child jobs that a parent job starts
+ * and awaits also form a flow. A flow stores its members' results, and the payloads of those that
+ * are not enqueued yet.
  *
- * A flow's result for an erased member becomes JOBQ__RESULT_OF_ERASED. A flow whose members or
- * whose parent are all erased is discarded: it ignores its events until the erasure deletes it. If
- * the erasure cannot finish, the next one finds the flow by that state.
+ * If all members of a flow are erased, or its parent is, the flow is marked as "discarded". It then
+ * starts no more jobs, and is deleted at the end of this erasure or by the next one.
  *
- * The functions return 0 or an error code, and change nothing in a dry run.
+ * The functions are called in this order, and return 0 or an error code. A dry run calls only the
+ * first three, which then change nothing in the store.
  */
 #ifndef JOBQ_API_ADMIN_ERASE_FLOWS_H
 #define JOBQ_API_ADMIN_ERASE_FLOWS_H
 
 #include "api/admin/erasure.h"
 
-/* Erases the matching results, and the matching members and callbacks that are not enqueued. */
+/* Compares the payloads and results that flows store with the filter, and erases those that
+ * match. */
 int jobq__erasure_search_flows(jobq__erasure *erasure);
-/* Notes a matching job for the next function, if it is in a flow. */
+/* Call this for each matching job. If the job is needed for a pending compensation (erase_undos.h),
+ * it is marked as kept. Otherwise, if it is in a flow, it is added to erasure->members. */
 int jobq__erasure_add_member(jobq__erasure *erasure, const jobq_info *job);
-/* Erases these jobs from their flows, discards flows, and fills `derived`. */
+/* Erases the data of erasure->members from their flows, and discards flows as described above. Adds
+ * the callbacks and child jobs that must be deleted too to erasure->derived. */
 int jobq__erasure_prepare_flows(jobq__erasure *erasure);
-/* Deletes the discarded flows unless jobs remain, and reports what the other flows still have. */
+/* Call this after deleting the jobs. Deletes the discarded flows, unless some jobs could not be
+ * deleted (`has_remaining_jobs`). In other flows, it reports the jobs that depended on erased
+ * ones. */
 int jobq__erasure_finish_flows(jobq__erasure *erasure, bool has_remaining_jobs);
 
 #endif

@@ -10,6 +10,11 @@
  *   member stays while other people's jobs still need the chord.
  * - A job's "origin" is the job that it derives from. If only the origin matches, the job may or
  *   may not be the person's, so it is reported as undecided.
+ *
+ * Adapters record these relations in a job's "context", a map of strings that is stored with it. A
+ * job is "selected" if it would be erased, which is usually because it matches the operator's
+ * filter. The decisions go into sets of ids: `kept` for jobs that must stay, `derived` for further
+ * jobs to erase, and `undecided`.
  */
 #include "api/admin/erase_related.h"
 
@@ -53,6 +58,8 @@ int jobq__erasure_note_arguments(jobq__erasure *erasure, const jobq_info *job)
                : 0;
 }
 
+/* Whether this argument identifies a person, but a different one: for example, user_id=43 when the
+ * filter is user_id=42. */
 static int has_other_value(void *context, jobq_slice name, jobq_slice value)
 {
     jobq__erasure *erasure = context;
@@ -72,17 +79,22 @@ static bool names_someone_else(jobq__erasure *erasure, const jobq_info *job)
 
 /* ---- embedded jobs --------------------------------------------------------------------------- */
 
+/* The comparison of one holder's embedded jobs with the filter. The eraser passes each of them to
+ * jobq_embedded_jobs_add. */
 struct jobq_embedded_jobs {
     jobq__erasure *erasure;
     const jobq_info *holder;
     jobq__selection selection;
-    jobq__buf origin;          /* which they inherit from the holder */
-    bool share_error;          /* the holder is dead and selected */
+    jobq__buf origin; /* which they inherit from the holder */
+    /* The holder is dead and selected. The framework may have copied its error to its records of
+     * these jobs, so those records are erased too (`failed_with_match`). */
+    bool share_error;
     bool has_match, has_other; /* whether any embedded job matches, and whether any does not */
     int error;
 };
 
-/* Gives the job what it would inherit when it is pushed, unless it names an origin itself. */
+/* Gives an embedded job the tags and origin that it would inherit when it is pushed, unless it
+ * names an origin itself. With `own_kind_wins`, a job tagged user:43 does not inherit user:42. */
 static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *message)
 {
     const jobq__header own = {.context = message->context, .context_count = message->context_count};
@@ -94,6 +106,8 @@ static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *mes
                                     jobs->origin.p, jobs->origin.n);
 }
 
+/* Builds the job that `message` would become, compares it with the filter, and sets `has_match` or
+ * `has_other`. Returns 0 or an error code. */
 static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *message)
 {
     jobq_push push = {0};
@@ -140,10 +154,12 @@ static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs 
     const bool would_lose_others = jobs->has_other && holder->state != JOBQ_DONE;
 
     if (jobs->has_match) {
-        /* A container exists only to carry its embedded jobs, so it is erased with them. */
+        /* A "container" is a holder that does nothing but run or push its embedded jobs, so it is
+         * erased with them. */
         if (is_container && !would_lose_others)
             return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
-        /* A search also selects someone else's job by the text of an embedded one. */
+        /* Keep a holder that is someone else's. A text search can have selected it all the same,
+         * because its payload contains the text of the embedded job. */
         if (!is_selected ||
             (erasure->selection.filter.search && names_someone_else(erasure, jobs->holder)))
             return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
@@ -153,6 +169,7 @@ static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs 
     return 0;
 }
 
+/* Has the eraser list the job's embedded jobs, and decides whether the job stays. */
 static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_eraser *eraser = &erasure->run->queue->eraser;
@@ -163,6 +180,8 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
     jobs.share_error = is_selected && job->record->state == JOBQ_DEAD;
     if (jobs.share_error && chord.p)
         jobs.error = jobq__id_set_add(&erasure->failed_with_match, chord);
+    /* Embedded jobs have no push time to compare. If the holder is selected, the only question is
+     * whether they are the same person's, so their names do not matter either. */
     jobs.selection.until_ms = 0;
     if (is_selected)
         jobs.selection.filter.name = NULL;
@@ -185,12 +204,14 @@ int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool
     const char *queue = erasure->selection.filter.queue;
     const bool has_payload = record->body.n > 0;
 
+    /* Adapters set this entry on the jobs that their eraser has to examine. */
     if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
     if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
     if (jobq__eraser_handles_job(erasure->run, job))
         return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
+    /* Without its eraser, there is no telling whose jobs the payload contains. */
     return is_selected || has_payload ? keep_job(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
 }
 
@@ -214,7 +235,8 @@ static jobq_slice copy_id(jobq__erasure *erasure, jobq_slice id)
     return id.n > 0 ? jobq__arena_slice(&erasure->arena, id.p, id.n) : jobq__slice_text("");
 }
 
-static int visit_job(void *context, const jobq_info *job)
+/* Examines the job's embedded jobs, and adds the job to the list if it has an origin or a chord. */
+static int examine_and_collect_job(void *context, const jobq_info *job)
 {
     related_list *list = context;
     jobq__erasure *erasure = list->erasure;
@@ -239,8 +261,9 @@ static int visit_job(void *context, const jobq_info *job)
     return related->id.p && related->origin.p && related->chord.p ? 0 : jobq__error_nomem();
 }
 
-/* A chord needs the results of all members until its body is published, and then the body has them.
- * The body's origin is the chord. */
+/* Collects the chords whose results are still needed by a job that is not erased: a member that has
+ * yet to finish, or a body that has not completed. A body names its chord as its origin. The set
+ * also gets other origins, which is harmless because only chords are looked up in it. */
 static int find_chords_in_use(const related_job *first, jobq__id_set *out)
 {
     int rc = 0;
@@ -255,13 +278,14 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
     return rc;
 }
 
-/* A body that has completed is erased with any member, whose result it may have passed on. */
+/* Keeps the selected members of the chords that are still in use. Any other chord with an erased
+ * member is erased too, and so is its body, which has received that member's result. */
 static int examine_chords(jobq__erasure *erasure, related_job *first)
 {
     jobq__id_set in_use = {0}, erased = {0};
     int rc;
 
-    /* The lookups come first, because each one that follows an addition sorts the set. */
+    /* Do all lookups before adding ids, because a lookup after an addition sorts the set again. */
     for (related_job *job = first; job; job = job->next)
         job->is_erased = jobq__erasure_has_job(erasure, job->id);
     rc = find_chords_in_use(first, &in_use);
@@ -280,8 +304,9 @@ static int examine_chords(jobq__erasure *erasure, related_job *first)
     return rc;
 }
 
-/* A job that only mentions the person, for example in a list, may have pushed anyone's jobs. With a
- * tag, there is no doubt: a job inherits it unless it has another of its kind. */
+/* Finds the jobs that do not match although their origin does, and that name no other person. The
+ * origin may only mention the person, for example in a list, and have pushed anyone's jobs. A
+ * filter by tag leaves no such doubt: a job inherits user:42 unless it has another "user:" tag. */
 static int find_undecided(jobq__erasure *erasure, const related_job *first)
 {
     const jobq_filter *filter = &erasure->selection.filter;
@@ -302,10 +327,12 @@ static int scan(related_list *list, jobq__selection selection)
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
     return jobq__action_scan(list->erasure->run, &selection, /* has_budget */ false, cursor,
-                             visit_job, list);
+                             examine_and_collect_job, list);
 }
 
-/* A single scan would return a retained done job only as its summary, without the payload. */
+/* Examines the stored jobs first, and then the summaries, which are the entries in the history of
+ * done jobs. A single scan would return a job that has both only as its summary, without the
+ * payload. */
 int jobq__erasure_examine_all(jobq__erasure *erasure)
 {
     related_list list = {.erasure = erasure};
@@ -318,7 +345,8 @@ int jobq__erasure_examine_all(jobq__erasure *erasure)
 
 /* ---- the report ------------------------------------------------------------------------------ */
 
-static void report(jobq__action_run *run, jobq__id_set *jobs, const char *reason)
+/* Counts the jobs as skipped, with one message that gives the reason and the first few ids. */
+static void report_skipped(jobq__action_run *run, jobq__id_set *jobs, const char *reason)
 {
     jobq__buf ids = {0};
 
@@ -331,31 +359,36 @@ static void report(jobq__action_run *run, jobq__id_set *jobs, const char *reason
     if (jobs->count > MAX_NAMED_JOBS)
         jobq__buf_addf(&ids, " and %zu more", jobs->count - MAX_NAMED_JOBS);
     jobq__action_skip(run, "%s (%s)", reason, jobq__buf_text(&ids));
-    run->action->skipped += (int64_t)jobs->count - 1;
+    run->action->skipped += (int64_t)jobs->count - 1; /* the call above has counted one */
     jobq__buf_free(&ids);
 }
 
 void jobq__erasure_report_related(jobq__erasure *erasure)
 {
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS],
-           "their parents and child jobs stay until then");
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_NEEDS_ERASER],
-           *erasure->eraser_problem
-               ? erasure->eraser_problem
-               : "only the application can examine jobs that have a chain, a batch or a lock; "
-                 "repeat this without an age, with \"php artisan jobqueue forget\" in Laravel or "
-                 "\"python -m jobqueue forget --app=MODULE:ATTR\" in Celery");
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS],
-           "matching jobs contain later jobs that may be someone else's; let them finish and "
-           "repeat this, or forget them by their ids, which deletes those too");
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_MATCH],
-           "other jobs contain a later job that matches; let them finish and repeat this, or "
-           "forget them by their ids");
-    report(erasure->run, &erasure->kept[JOBQ__KEPT_SHARES_CHORD],
-           "matching jobs share a chord with others; repeat this when its body has completed or "
-           "has been deleted");
-    report(erasure->run, &erasure->undecided,
-           "jobs do not match, but were pushed by a job that mentions the person; forget them by "
-           "their ids if they belong to that person");
+    report_skipped(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);
+    report_skipped(erasure->run, &erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS],
+                   "their parents and child jobs stay until then");
+    report_skipped(
+        erasure->run, &erasure->kept[JOBQ__KEPT_NEEDS_ERASER],
+        *erasure->eraser_problem
+            ? erasure->eraser_problem
+            : "only the application can examine jobs that have a chain, a batch or a lock; "
+              "repeat this without an age, with \"php artisan jobqueue forget\" in Laravel or "
+              "\"python -m jobqueue forget --app=MODULE:ATTR\" in Celery");
+    report_skipped(
+        erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS],
+        "matching jobs contain later jobs that may be someone else's; let them finish and "
+        "repeat this, or forget them by their ids, which deletes those too");
+    report_skipped(
+        erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_MATCH],
+        "other jobs contain a later job that matches; let them finish and repeat this, or "
+        "forget them by their ids");
+    report_skipped(
+        erasure->run, &erasure->kept[JOBQ__KEPT_SHARES_CHORD],
+        "matching jobs share a chord with others; repeat this when its body has completed or "
+        "has been deleted");
+    report_skipped(
+        erasure->run, &erasure->undecided,
+        "jobs do not match, but were pushed by a job that mentions the person; forget them by "
+        "their ids if they belong to that person");
 }

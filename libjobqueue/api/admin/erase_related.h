@@ -11,14 +11,19 @@
 
 #include "api/admin/erasure.h"
 
-/* Adds the names of the job's arguments whose value is the searched text to `argument_names`. */
+/* Learns from a matching job which arguments identify a person. If the filter searches for
+ * "ada@example.com" and that is the job's argument `email`, "email" is added to
+ * `argument_names`. */
 int jobq__erasure_note_arguments(jobq__erasure *erasure, const jobq_info *job);
-/* Decides whether a job stays because of what only its framework can see. Does nothing for a job
- * without the context entry "$eraser". */
+/* Has the framework's adapter list the jobs inside this job's payload, such as the rest of a
+ * Laravel chain. Adds the job to `kept` if only some of them are the person's, or if the adapter is
+ * unavailable. `is_selected` says whether the job itself would be erased. Does nothing unless the
+ * adapter marked the job, with the context entry "$eraser", when it was pushed. */
 int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool is_selected);
-/* Reads all jobs after the matching ones have been found, and fills `kept` and `undecided`. */
+/* Examines all jobs, after the matching ones have been found. Fills `kept`, and `undecided` with
+ * the jobs that do not match but were pushed by one that does. */
 int jobq__erasure_examine_all(jobq__erasure *erasure);
-/* Reports these jobs as skipped. */
+/* Reports the jobs in `kept` and `undecided` to the operator as skipped, with the reasons. */
 void jobq__erasure_report_related(jobq__erasure *erasure);
 
 #endif

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the jobs that an erasure must keep because of pending undos (see erase_undos.h).
+ * Decides which jobs an erasure (the deletion of one person's data, erase.c) must keep because
+ * their effects may still have to be compensated.
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). An
- * undo is a function that reverses a step when its job gives up, like a compensation in a saga. It
- * is "pending" from the start of its step until it has succeeded, or the job commits or completes.
+ * A handler can register an "undo" for a step of its work, such as a refund for a charge. The undo
+ * runs if the job fails for good, as in a saga, and is "pending" as long as it may be needed. It
+ * relies on the job's parent and child jobs, so the whole tree of jobs is kept.
+ *
+ * This file first lists every job that has pending undos, with the root of its tree. A job that
+ * would be erased is then kept if it has one of those roots.
  */
 #include "api/admin/erase_undos.h"
 
@@ -23,7 +27,9 @@ typedef struct jobq__job_with_undos {
     char id[JOBQ_ID_SIZE], root[JOBQ_ID_SIZE];
 } job_with_undos;
 
-/* Returns 0, JOBQ_ENOTFOUND if the job has no parent, or another error code. */
+/* Reads the id of the job's parent. Child jobs form a batch (a "flow"), whose summary record names
+ * the parent. Returns 0, JOBQ_ENOTFOUND if the job has no parent, or another error code. `id_out`
+ * stays unchanged if there is no parent. */
 static int read_parent_id(jobq__store *store, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
 {
     jobq__flow_summary summary;
@@ -43,6 +49,7 @@ static int read_parent_id(jobq__store *store, const jobq_info *job, char id_out[
     return rc;
 }
 
+/* Writes the id of the job's topmost ancestor, or its own id if it has no parent. */
 static int find_root(const jobq__erasure *erasure, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
 {
     int rc;
@@ -60,15 +67,16 @@ static int find_root(const jobq__erasure *erasure, const jobq_info *job, char id
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-static int note_undos(void *context, const jobq_info *job)
+/* Adds the job to erasure->with_undos if it has pending undos. */
+static int add_if_has_undos(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
-    jobq_batch attachments = {0};
+    jobq_batch memory = {0};
     jobq__undos undos;
     job_with_undos *found;
-    const int rc = jobq__undos_read(erasure->store, job->record, &attachments, &undos);
+    const int rc = jobq__undos_read(erasure->store, job->record, &memory, &undos);
 
-    jobq__batch_free(&attachments);
+    jobq__batch_free(&memory);
     if (rc < 0 || undos.pending == 0)
         return rc;
     found = jobq__arena_alloc(&erasure->arena, sizeof(*found));
@@ -82,18 +90,20 @@ static int note_undos(void *context, const jobq_info *job)
 
 int jobq__erasure_find_undos(jobq__erasure *erasure)
 {
-    const jobq__selection all = {.states = JOBQ_ANY_STATE & ~(unsigned)JOBQ__ONLY_DONE};
+    const jobq__selection not_done = {.states = JOBQ_ANY_STATE & ~(unsigned)JOBQ__ONLY_DONE};
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
-    if (erasure->run->action->without_undo)
+    if (erasure->run->action->without_undo) /* the operator has chosen to drop the undos */
         return 0;
-    return jobq__action_scan(erasure->run, &all, /* has_budget */ false, cursor, note_undos,
-                             erasure);
+    return jobq__action_scan(erasure->run, &not_done, /* has_budget */ false, cursor,
+                             add_if_has_undos, erasure);
 }
 
+/* Returns 1 if the job must stay, 0 if not, or an error code. The jobs that have the undos and
+ * those that are only in their tree go into separate sets, which are reported separately. */
 int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job)
 {
-    jobq__id_set *with_undos = &erasure->kept[JOBQ__KEPT_HAS_UNDOS];
+    jobq__id_set *kept = &erasure->kept[JOBQ__KEPT_HAS_UNDOS];
     char root[JOBQ_ID_SIZE] = "";
     bool must_stay = false;
     int rc = erasure->with_undos ? find_root(erasure, job, root) : 0;
@@ -101,10 +111,10 @@ int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job)
     for (const job_with_undos *other = erasure->with_undos; other && rc == 0; other = other->next)
         if (strcmp(other->root, root) == 0) {
             must_stay = true;
-            if (!jobq__id_set_has(with_undos, jobq__slice_text(other->id)))
-                rc = jobq__id_set_add(with_undos, jobq__slice_text(other->id));
+            if (!jobq__id_set_has(kept, jobq__slice_text(other->id)))
+                rc = jobq__id_set_add(kept, jobq__slice_text(other->id));
         }
-    if (rc == 0 && must_stay && !jobq__id_set_has(with_undos, job->record->id))
+    if (rc == 0 && must_stay && !jobq__id_set_has(kept, job->record->id))
         rc = jobq__id_set_add(&erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS], job->record->id);
     return rc < 0 ? rc : must_stay;
 }

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps an erasure away from jobs with pending undos. Such a job can only be undone while its flow,
- * its parent and the results of its child jobs are intact, so all jobs with the same root stay. A
- * job's root is its topmost parent, or the job itself.
+ * Decides which jobs an erasure (the deletion of one person's data, erase.c) must keep because
+ * their effects may still have to be compensated.
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). An
- * undo is a function that reverses a step when its job gives up, like a compensation in a saga. It
- * is "pending" from the start of its step until it has succeeded, or the job commits or completes.
+ * A handler can register an "undo" for a step of its work, such as a refund for a charge. The undo
+ * runs if the job fails for good, as in a saga, and is "pending" as long as it may be needed. It
+ * relies on the job's parent and child jobs, so the whole tree of jobs is kept.
  */
 #ifndef JOBQ_API_ADMIN_ERASE_UNDOS_H
 #define JOBQ_API_ADMIN_ERASE_UNDOS_H
 
 #include "api/admin/erasure.h"
 
-/* Call this before a round changes anything. Returns 0 or an error code. */
+/* Lists all jobs with pending undos in erasure->with_undos. Call this at the start of each pass
+ * over the store, before anything is erased. Returns 0 or an error code. */
 int jobq__erasure_find_undos(jobq__erasure *erasure);
-/* Marks a matching job as kept if it must stay. Returns 1 if so, 0 or an error code. */
+/* Checks whether any job in the tree of `job` has pending undos. If so, it adds both jobs to
+ * erasure->kept and returns 1. Otherwise it returns 0 or an error code. */
 int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job);
 
 #endif

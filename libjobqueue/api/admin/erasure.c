@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and frees the state of an erasure (see erasure.h).
- *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
+ * Queries and frees the state of an erasure, which deletes one person's jobs with the data derived
+ * from them (erase.c). The state consists mostly of sets of job ids, which erasure.h describes.
  */
 #include "api/admin/erasure.h"
 
@@ -14,6 +13,8 @@ bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id)
     return false;
 }
 
+/* Whether the job is to be erased: it matches, a flow's copy of it matches, or it derives from a
+ * matching job, and there is no reason to keep it. */
 bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id)
 {
     return (jobq__id_set_has(&erasure->matched, id) || jobq__id_set_has(&erasure->in_flows, id) ||
@@ -21,6 +22,8 @@ bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id)
            !jobq__erasure_keeps_job(erasure, id);
 }
 
+/* An erasure makes up to two passes ("rounds") over the store. This frees the data of one pass. The
+ * sets that jobq__erasure_free frees in addition grow over both. */
 void jobq__erasure_reset_round(jobq__erasure *erasure)
 {
     for (int reason = 0; reason < JOBQ__KEPT_REASONS; reason++)
@@ -32,6 +35,7 @@ void jobq__erasure_reset_round(jobq__erasure *erasure)
     jobq__id_set_free(&erasure->in_flows);
     jobq__id_set_free(&erasure->changed_flows);
     jobq__arena_free(&erasure->arena);
+    /* These lists were in the arena. */
     erasure->members = NULL;
     erasure->flows = NULL;
     erasure->with_undos = NULL;

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of an erasure, which its parts share (see erase.c).
+ * The state that the files erase*.c share during an erasure, which deletes one person's jobs in all
+ * states, with the data derived from them. A job "matches" if it fits the operator's filter, such
+ * as the tag user:42.
  *
- * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
+ * A flow is a chain, batch or graph of jobs, its "members". An "embedded" job is stored in the
+ * payload of another, as the rest of a Laravel chain is. Only the "eraser", a set of callbacks from
+ * the framework's adapter, can list embedded jobs.
  */
 #ifndef JOBQ_API_ADMIN_ERASURE_H
 #define JOBQ_API_ADMIN_ERASURE_H
@@ -13,11 +17,11 @@
 
 /* Why a job stays, whether or not it matches. */
 typedef enum {
-    JOBQ__KEPT_NEEDS_ERASER,    /* only its framework's adapter (jobq_eraser) can examine it */
+    JOBQ__KEPT_NEEDS_ERASER,    /* its eraser is unavailable or has failed */
     JOBQ__KEPT_EMBEDS_OTHERS,   /* it matches, but its payload has later jobs that do not */
     JOBQ__KEPT_EMBEDS_MATCH,    /* it is someone else's, but its payload has a matching job */
     JOBQ__KEPT_SHARES_CHORD,    /* other people's jobs still need its Celery chord */
-    JOBQ__KEPT_HAS_UNDOS,       /* its steps may still have to be compensated */
+    JOBQ__KEPT_HAS_UNDOS,       /* its effects may still have to be compensated */
     JOBQ__KEPT_NEEDED_BY_UNDOS, /* it is related to such a job as a parent or child */
     JOBQ__KEPT_REASONS
 } jobq__kept_reason;
@@ -25,28 +29,33 @@ typedef enum {
 typedef struct {
     jobq__action_run *run;
     jobq__store *store;
-    jobq__selection selection;
-    jobq__id_set matched;        /* the jobs and summaries that match */
-    jobq__id_set derived;        /* their child jobs, callbacks and chords, which need not exist */
-    jobq__id_set argument_names; /* of the arguments that identify the person */
-    jobq__id_set failed_with_match; /* embedded jobs and chords that have the error of a match */
+    jobq__selection selection; /* the parsed filter */
+    jobq__id_set matched;      /* the matching jobs, including those in the history of done jobs */
+    /* The ids that their child jobs, callbacks and chords would have. Not all of these exist. */
+    jobq__id_set derived;
+    /* Not ids, but the names of the arguments whose value is the search text, such as "email". */
+    jobq__id_set argument_names;
+    /* The embedded jobs and chords of dead matching jobs. The framework's records of them may
+     * contain the dead job's error. */
+    jobq__id_set failed_with_match;
 
     /* An erasure makes up to two passes ("rounds") over the store. These belong to the latest: */
     jobq__id_set kept[JOBQ__KEPT_REASONS];
-    jobq__id_set undecided; /* jobs that do not match, but may hold the person's data */
-    bool keeps_selected_job;
-    char eraser_problem[JOBQ_SKIP_REASON_SIZE]; /* why it could not list embedded jobs, or "" */
-    jobq_batch queues;
-    jobq__id_set in_flows;      /* the jobs of which a flow keeps something that matches */
-    jobq__id_set changed_flows; /* those that have an erased member */
-    struct jobq__erased_member *members;
-    struct jobq__examined_flow *flows;
-    struct jobq__job_with_undos *with_undos;
-    jobq__arena arena;
+    jobq__id_set undecided;  /* jobs that do not match, but may hold the person's data */
+    bool keeps_selected_job; /* a job that would have been deleted is in `kept` */
+    char eraser_problem[JOBQ_SKIP_REASON_SIZE]; /* the eraser's error message, or "" */
+    jobq_batch queues;                          /* the list of the store's queues */
+    jobq__id_set in_flows;               /* the jobs whose payload or result in a flow matches */
+    jobq__id_set changed_flows;          /* the flows that have an erased member */
+    struct jobq__erased_member *members; /* private to erase_flows.c */
+    struct jobq__examined_flow *flows;   /* private to erase_flows.c */
+    struct jobq__job_with_undos *with_undos; /* private to erase_undos.c */
+    jobq__arena arena;                       /* the memory of these three lists */
 } jobq__erasure;
 
+/* Whether the job must stay, for any of the reasons. */
 bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id);
-/* Whether the id is in `matched`, `derived` or `in_flows`, and the job is not kept. */
+/* Whether the job is to be erased: it is in `matched`, `derived` or `in_flows`, and is not kept. */
 bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id);
 /* Frees the data of the latest round. */
 void jobq__erasure_reset_round(jobq__erasure *erasure);

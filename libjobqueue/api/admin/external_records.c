@@ -7,6 +7,10 @@
  * "eraser". The adapter also stores a "notice", a text that says how to erase them. A process
  * without that eraser shows the notice, and saves the ids of the deleted jobs for a later erasure
  * that has it.
+ *
+ * Both are store-wide keys that start with the byte JOBQ__KEY_EXTERNAL_RECORDS. The key "FRAMEWORK"
+ * holds the notice. An empty key "FRAMEWORK/ID" marks an id as "pending": the job is erased, but
+ * the framework's records of it are not.
  */
 #include "api/admin/external_records.h"
 
@@ -32,7 +36,8 @@ static void write_notice(jobq__txn *txn, void *user_data)
     jobq__txn_put(txn, notice->key, notice->value);
 }
 
-/* Workers call this for each failed job, so it takes a lock only if the notice has changed. */
+/* Stores a framework's notice, or deletes it if `notice` is NULL. Workers call this for each failed
+ * job, so it reads first, and takes the lock for a write only if the notice has changed. */
 int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice)
 {
     jobq_kv item = {0};
@@ -52,7 +57,8 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
     return rc;
 }
 
-/* The store cannot tell the age, worker or size of a record. */
+/* Whether an eraser is registered and can apply the filter. Erasers cannot select their records by
+ * age, worker or size. */
 static bool can_erase(const jobq__action_run *run)
 {
     const jobq_filter *filter = &run->selection.filter;
@@ -63,8 +69,7 @@ static bool can_erase(const jobq__action_run *run)
 
 /* ---- pending ids ----------------------------------------------------------------------------- */
 
-/* The id of an erased job is pending until its external records are erased too. It has an empty key
- * named "FRAMEWORK/ID". */
+/* Ids to mark as pending, or to unmark if `are_pending` is false. */
 typedef struct {
     jobq_slice framework;
     const jobq_slice *ids;
@@ -135,7 +140,9 @@ typedef struct {
     const jobq__id_set *erased_jobs;
 } notice_report;
 
-static int report_notice(void *context, jobq_slice queue, jobq_kv item)
+/* Called for each of the keys above. If it is the notice of a framework whose eraser was not
+ * called, this tells the operator, and marks the erased jobs as pending for that framework. */
+static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item)
 {
     const notice_report *report = context;
     jobq__action_run *run = report->run;
@@ -152,10 +159,12 @@ static int report_notice(void *context, jobq_slice queue, jobq_kv item)
         jobq__action_skip(run,
                           "the framework's failed jobs cannot be selected by age, worker or size");
     else
-        return 0;
+        return 0; /* call_eraser has handled this framework */
     return set_pending(run, framework, report->erased_jobs, /* are_pending */ true);
 }
 
+/* Passes the ids of the erased jobs, and those pending from earlier erasures, to the eraser. They
+ * are all pending afterwards if it reports a problem, and otherwise none is. */
 static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
@@ -186,11 +195,13 @@ int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *eras
     if (rc < 0)
         return rc;
     return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&kind, 1),
-                          report_notice, &(notice_report){run, erased_jobs});
+                          postpone_unless_handled, &(notice_report){run, erased_jobs});
 }
 
-/* ---- jobs that name their eraser ------------------------------------------------------------- */
+/* ---- jobs marked for an eraser --------------------------------------------------------------- */
 
+/* An adapter marks the jobs that need its eraser, such as those that hold a lock, by storing the
+ * framework's name with them (JOBQ__CONTEXT_ERASER). */
 bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
@@ -200,6 +211,9 @@ bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
                              jobq__slice_text(eraser->framework));
 }
 
+/* Whether the eraser has to clean up after the job's deletion, for example by releasing its locks.
+ * A dead job's `failed` callback has done that, unless the erasure deleted the callback before it
+ * could run (`jobs_without_hook`). */
 bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
 {
     const jobq_record *record = job->record;

@@ -5,6 +5,10 @@
  *
  * Each function passes ("emits") the fields one by one to a visitor, which builds JSON or a value
  * of PHP or Python. All interfaces therefore show the same fields.
+ *
+ * Lists and maps are enclosed in start and end markers, and the elements of a list have no name. A
+ * JOBQ_FIELD_VALUE is serialised application data, which the visitor decodes: `string` has the
+ * bytes, `integer` has their format, and `error_name` names the field for a decoding error.
  */
 #include "api/admin/fields.h"
 
@@ -51,6 +55,7 @@ static void emit_int_if_at_least(const jobq_field_visitor *v, const char *name, 
                .integer = value);
 }
 
+/* Converts milliseconds to seconds. Emits null for a negative value. */
 static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
 {
     JOBQ__EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
@@ -101,13 +106,14 @@ void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info)
 
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
         const jobq__option *option = jobq__conf_find_option(name);
-        const bool converts = option->type != JOBQ__TYPE_TEXT && option->type != JOBQ__TYPE_NAMES;
+        const bool may_convert =
+            option->type != JOBQ__TYPE_TEXT && option->type != JOBQ__TYPE_NAMES;
 
-        if (converts && jobq__str_int(value, strlen(value), &integer))
+        if (may_convert && jobq__str_int(value, strlen(value), &integer))
             jobq__emit_int(v, name, integer);
-        else if (converts && jobq__str_double(value, strlen(value), &real))
+        else if (may_convert && jobq__str_double(value, strlen(value), &real))
             JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_REAL, .real = real);
-        else if (converts && (strcmp(value, "true") == 0 || strcmp(value, "false") == 0))
+        else if (may_convert && (strcmp(value, "true") == 0 || strcmp(value, "false") == 0))
             jobq__emit_bool(v, name, strcmp(value, "true") == 0);
         else
             jobq__emit_string(v, name, value);
@@ -240,7 +246,7 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *key, *value;
     size_t key_n, value_n;
-    char name[8200]; /* a field's name is terminated */
+    char name[8200]; /* a NUL-terminated copy of the key; a context has at most 8192 bytes */
 
     jobq__emit_map(v, "context", JOBQ_RECORD_DATA);
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++) {
@@ -250,6 +256,8 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
+/* Emits the job's payload, result and context. If the caller passes a `payload_error`, or the job
+ * is damaged, an error message takes the place of the payload. */
 static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const char *payload_error,
                       bool hides_sensitive)
 {
@@ -281,6 +289,8 @@ void jobq_info_visible_data_fields(const jobq_info *info, const jobq_field_visit
     emit_data(v, info, /* payload_error */ NULL, /* hides_sensitive */ true);
 }
 
+/* A step is a named part of a handler whose outcome is stored, so that a retry can skip it. Its
+ * "undo" is a compensation that runs if the job fails for good. */
 void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
                       const jobq_field_visitor *v)
 {
@@ -372,7 +382,8 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
                .integer = values[JOBQ_STAT_CAPACITY]);
 }
 
-/* Emits the non-empty buckets of the run time histogram. The last bucket has no upper bound. */
+/* Emits the non-empty buckets of the run time histogram. Bucket i ends at 2^i ms, except that the
+ * last one has no upper bound. */
 static void emit_histogram(const jobq_field_visitor *v, const int64_t *buckets)
 {
     jobq__emit_marker(v, "runs", JOBQ_FIELD_LIST);
@@ -403,6 +414,7 @@ void jobq_metrics_fields(const jobq_metrics *list, size_t count, const jobq_fiel
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
+/* Emits what a limit or pause applies to. */
 static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
 {
     if (limit->worker) {
@@ -482,11 +494,13 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-static void emit_unless_empty(const jobq_field_visitor *v, const char *name, const char *string)
+static void emit_string_or_null(const jobq_field_visitor *v, const char *name, const char *string)
 {
     jobq__emit_string(v, name, *string ? string : NULL);
 }
 
+/* A flow is a chain, batch or graph of jobs. One without jobs counts as finished, unless its
+ * counters could not be read. */
 static double percent_finished(const jobq_flow_status *flow)
 {
     if (flow->total > 0)
@@ -512,10 +526,10 @@ void jobq_flow_fields(const jobq_flow_status *flow, const jobq_field_visitor *v)
     /* Never null, because the bindings declare it as required. */
     JOBQ__EMIT(v, .name = "created_at", .type = JOBQ_FIELD_TIME, .integer = flow->created_at_ms);
     jobq__emit_time(v, "finished_at", flow->finished_at_ms);
-    emit_unless_empty(v, "failed_job_id", flow->failed_job_id);
-    emit_unless_empty(v, "failed_key", flow->failed_key);
-    emit_unless_empty(v, "failed_name", flow->failed_name);
-    emit_unless_empty(v, "failed_error", flow->failed_error);
+    emit_string_or_null(v, "failed_job_id", flow->failed_job_id);
+    emit_string_or_null(v, "failed_key", flow->failed_key);
+    emit_string_or_null(v, "failed_name", flow->failed_name);
+    emit_string_or_null(v, "failed_error", flow->failed_error);
 }
 
 void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_visitor *v)
@@ -535,7 +549,7 @@ void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_vi
 
 /* ---- workers and findings -------------------------------------------------------------------- */
 
-static void emit_worker_list(const jobq_field_visitor *v, const char *name, const char *const *list)
+static void emit_string_list(const jobq_field_visitor *v, const char *name, const char *const *list)
 {
     jobq__emit_marker(v, name, JOBQ_FIELD_LIST);
     for (; *list; list++)
@@ -548,8 +562,8 @@ void jobq_worker_fields(const jobq_worker_info *worker, const jobq_field_visitor
     jobq__emit_string(v, "id", worker->id);
     jobq__emit_string(v, "host", worker->host);
     jobq__emit_string(v, "name", worker->name);
-    emit_worker_list(v, "queues", worker->queues);
-    emit_worker_list(v, "handlers", worker->handlers);
+    emit_string_list(v, "queues", worker->queues);
+    emit_string_list(v, "handlers", worker->handlers);
     jobq__emit_int(v, "pid", worker->pid);
     jobq__emit_int(v, "processes", worker->processes);
     jobq__emit_int(v, "running", worker->running);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates a filter, and compares jobs with it (see jobqueue/filter.h). Nothing here depends on
- * the locale of the host program.
+ * Validates the filter with which an operator selects jobs (jobqueue/filter.h), and compares jobs
+ * with its parsed form, the "selection". A selection can have a cutoff time (`until_ms`), so that a
+ * bulk action leaves newer jobs alone.
+ *
+ * This file also computes failure keys. A failure key is a hash of a job's name and error, which
+ * similar failures share. Nothing here depends on the locale of the host program.
  */
 #include "api/admin/filter.h"
 
@@ -93,8 +97,9 @@ static int check_strings(const jobq_filter *f)
     return f->name ? jobq__check_name(f->name, strlen(f->name)) : 0;
 }
 
-/* Only dead jobs have a reason and a failure key. */
-static int select_dead(jobq__selection *s)
+/* Narrows the selection to dead jobs, because only those have a reason and a failure key. Cancelled
+ * jobs are dead too, but are left out unless the filter's reason includes them. */
+static int restrict_to_dead(jobq__selection *s)
 {
     const jobq_filter *f = &s->filter;
     const char *member = f->key ? "key" : "reason";
@@ -121,7 +126,7 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
     if (check_numbers(f) < 0 || check_strings(f) < 0 ||
         (f->state && parse_states(f->state, &out->states) < 0))
         return JOBQ_EINVAL;
-    return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? select_dead(out) : 0;
+    return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? restrict_to_dead(out) : 0;
 }
 
 bool jobq__filter_selects_retries(const jobq_filter *f)
@@ -159,28 +164,33 @@ static bool introduces_status(const char *word, size_t n)
     return false;
 }
 
-/* The "/" and "." of a URL or a version can be followed by three digits that are no status. */
+/* Whether the word has three digits, and is not part of a URL or a version number. It must not be
+ * the first word of its message, because the character before it is read. */
 static bool looks_like_status(const char *word, size_t n)
 {
     return n == 3 && strspn(word, "0123456789") == n && word[-1] != '/' && word[-1] != '.';
 }
 
+/* Hashes an error message, with "0" in place of each word that contains a digit. "User 17 not
+ * found" and "User 42 not found" therefore have the same hash. Status codes are kept, so "HTTP 404"
+ * and "HTTP 500" differ. */
 static uint64_t hash_message(uint64_t hash, const char *message)
 {
     bool expects_status = false; /* stays set across the version in "HTTP/1.1 404" */
 
     while (*message) {
-        bool has_digit = false;
+        bool is_variable = false;
         size_t n = 0;
 
         for (; is_word_character(message[n]); n++)
-            has_digit |= jobq__is_digit(message[n]);
+            is_variable |= jobq__is_digit(message[n]);
         if (expects_status && looks_like_status(message, n))
-            has_digit = false;
-        if (n > 0 && !has_digit)
+            is_variable = false;
+        if (n > 0 && !is_variable)
             expects_status = introduces_status(message, n);
-        n = n ? n : 1;
-        hash = has_digit ? jobq__hash64(hash, "0", 1) : jobq__hash64(hash, message, n);
+        if (n == 0) /* a character between words */
+            n = 1;
+        hash = is_variable ? jobq__hash64(hash, "0", 1) : jobq__hash64(hash, message, n);
         message += n;
     }
     return hash;
@@ -238,9 +248,8 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
-/* The failures of a step are not in the job's counters. Its backoff is the only delay of a
- * suspended job that awaits nothing (see jobq__settlement_build). Stores index the waiting jobs by
- * the same condition (jobq_counts.retrying). */
+/* Whether a waiting job waits because an attempt has failed. Stores count such jobs by the same
+ * condition (jobq_counts.retrying). */
 static bool is_retrying(const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;
@@ -249,6 +258,9 @@ static bool is_retrying(const jobq_record *job)
         return false;
     if (counters->failures > 0 || counters->crashes > 0)
         return true;
+    /* When a step (a part of a handler with its own retries) fails, the job is suspended for the
+     * backoff, and no failure is counted. Nothing else delays a suspended job that awaits nothing,
+     * unless its handler has released it. */
     return job->state == JOBQ_DELAYED && job->error.p && counters->suspensions > 0 &&
            counters->releases == 0;
 }
@@ -258,8 +270,13 @@ bool jobq_info_is_retrying(const jobq_info *job)
     return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
 }
 
-/* Callbacks, and members that other members have added, are new jobs when they are enqueued. */
-static int64_t push_time(const jobq__selection *s, const jobq_info *job)
+/* Returns the push time to compare with the cutoff. With `includes_late_members`, two kinds of job
+ * that were enqueued after the cutoff count as older, because they continue earlier work:
+ *
+ * - With `follows_origins`, a job that derives from another (its "origin") gets the cutoff itself.
+ * - One of the initial jobs of a flow (a chain, batch or graph) gets the flow's creation time.
+ *   Callbacks and jobs that were added later, which have higher indexes, do not. */
+static int64_t effective_push_time(const jobq__selection *s, const jobq_info *job)
 {
     const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
     jobq_slice flow = {0};
@@ -275,10 +292,12 @@ static int64_t push_time(const jobq__selection *s, const jobq_info *job)
                                                          : enqueued_at_ms;
 }
 
-/* A job that dies during an action on all states is not a new job. */
-static bool has_age(const jobq__selection *s, const jobq_info *job)
+/* Tests the cutoff, `older_than` and `newer_than`. The age of a dead job counts from its death. The
+ * cutoff applies to the death only if just dead jobs are selected, because a job could otherwise
+ * escape an action on all states by dying during it. */
+static bool matches_age(const jobq__selection *s, const jobq_info *job)
 {
-    const int64_t pushed_ms = push_time(s, job);
+    const int64_t pushed_ms = effective_push_time(s, job);
     const int64_t since_ms = job->record->state == JOBQ_DEAD ? job->record->died_at_ms : pushed_ms;
     const jobq_filter *f = &s->filter;
 
@@ -287,7 +306,8 @@ static bool has_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
 }
 
-/* An absent name stands for any. */
+/* Whether the job inherits an argument with this value from its origin. A NULL slice as `name`
+ * matches any argument. */
 static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
                               const char *value)
 {
@@ -309,11 +329,11 @@ static bool has_argument(const jobq__selection *s, const jobq_info *job)
            inherits_argument(s, job, jobq__slice(selector, n), selector + n + 1);
 }
 
-static bool has_fields(const jobq__selection *s, const jobq_info *job)
+static bool matches_fields(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
 
-    return (!s->until_ms || has_age(s, job)) && (!f->name || has_name(job, f->name)) &&
+    return (!s->until_ms || matches_age(s, job)) && (!f->name || has_name(job, f->name)) &&
            (!jobq__filter_selects_retries(f) || is_retrying(job->record)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
            (!f->tag || has_tag(job, f->tag)) && (!f->arg || has_argument(s, job)) &&
@@ -327,7 +347,7 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
     if (s->filter.larger_than &&
         jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
         return 0;
-    if (!has_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
+    if (!matches_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
         return 0;
     if (!s->filter.search || inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
         return 1;

@@ -4,6 +4,10 @@
  * ("members") of a chain or graph (a "flow") are in no queue yet; the flow stores them until their
  * turn. This file compares them with the filter and counts the matches as skipped, so that the
  * command does not claim success while such jobs may still run.
+ *
+ * A flow is stored as key-value records of one queue, its "home": a summary with its state, and a
+ * "node" for each member. They are read through a jobq__txn, which fetches all prefetched keys in
+ * one store call, and remembers the first error.
  */
 #include "api/admin/future_members.h"
 
@@ -23,13 +27,13 @@ typedef struct {
 
 typedef struct {
     jobq__action_run *run;
-    jobq__txn flows;                   /* reads the queue in which the flows are stored */
-    future_member pending[PAGE_ITEMS]; /* their records have not been read yet */
-    size_t pending_count;
+    jobq__txn home_txn;               /* reads the queue in which the flows are stored */
+    future_member unread[PAGE_ITEMS]; /* their records have not been read yet */
+    size_t unread_count;
     int64_t flow_count; /* running chains and graphs */
 } search;
 
-/* Returns 1, 0 or JOBQ_ENOMEM. */
+/* Returns 1 if the encoded job matches, 0 if it does not or is damaged, or JOBQ_ENOMEM. */
 static int matches_filter(const search *self, const future_member *member, jobq_slice encoded_push)
 {
     jobq__decoder in = jobq__decoder_of(encoded_push);
@@ -42,7 +46,7 @@ static int matches_filter(const search *self, const future_member *member, jobq_
                : jobq__selection_matches_push(&self->run->selection, &push, member->created_at_ms);
 }
 
-static void skip_member(jobq__action_run *run, jobq_slice flow)
+static void report_skipped_member(jobq__action_run *run, jobq_slice flow)
 {
     jobq__action_skip(
         run,
@@ -51,44 +55,52 @@ static void skip_member(jobq__action_run *run, jobq_slice flow)
         (int)flow.n, (const char *)flow.p);
 }
 
-static void check_pending(search *self)
+/* Reads the nodes of the members in `unread`, reports those that match, and empties the list. It
+ * uses a transaction of its own, so that the payloads are freed after each page. Errors are passed
+ * on to `home_txn`. */
+static void flush_unread(search *self)
 {
-    const future_member *end = self->pending + self->pending_count;
+    const future_member *end = self->unread + self->unread_count;
     jobq__txn txn;
 
-    jobq__txn_init(&txn, self->flows.store, self->flows.queue);
-    jobq__txn_fail(&txn, self->flows.error);
-    for (const future_member *member = self->pending; member < end; member++)
+    jobq__txn_init(&txn, self->home_txn.store, self->home_txn.queue);
+    jobq__txn_fail(&txn, self->home_txn.error);
+    for (const future_member *member = self->unread; member < end; member++)
         jobq__txn_prefetch(&txn, jobq__member_node_key(&txn, member->flow, member->index));
-    for (const future_member *member = self->pending; member < end; member++) {
+    for (const future_member *member = self->unread; member < end; member++) {
+        /* `push` is the encoded job. It is empty if the member has already been enqueued. */
         const jobq_slice push = jobq__node_get(&txn, member->flow, member->index).push;
         const int matches = push.n > 0 ? matches_filter(self, member, push) : 0;
 
-        jobq__txn_fail(&txn, matches);
+        if (matches < 0)
+            jobq__txn_fail(&txn, matches);
         if (matches > 0)
-            skip_member(self->run, member->flow);
+            report_skipped_member(self->run, member->flow);
     }
-    jobq__txn_fail(&self->flows, txn.error);
+    jobq__txn_fail(&self->home_txn, txn.error);
     jobq__txn_free(&txn);
-    self->pending_count = 0;
+    self->unread_count = 0;
 }
 
+/* Adds the members of a running chain or graph to `unread`, which is flushed whenever it is full.
+ * Batches are left out, because they enqueue all their jobs at once. */
 static void add_members(search *self, jobq_slice flow)
 {
     jobq__flow_summary summary;
 
-    if (!jobq__flow_summary_get(&self->flows, flow, &summary) ||
+    if (!jobq__flow_summary_get(&self->home_txn, flow, &summary) ||
         summary.state != JOBQ_FLOW_RUNNING || summary.kind == JOBQ_FLOW_BATCH)
         return;
     self->flow_count++;
-    for (int64_t index = 0; index < summary.created && !self->flows.error; index++) {
-        self->pending[self->pending_count++] = (future_member){flow, index, summary.created_at_ms};
-        if (self->pending_count == PAGE_ITEMS)
-            check_pending(self);
+    for (int64_t index = 0; index < summary.created && !self->home_txn.error; index++) {
+        self->unread[self->unread_count++] = (future_member){flow, index, summary.created_at_ms};
+        if (self->unread_count == PAGE_ITEMS)
+            flush_unread(self);
     }
 }
 
-/* Returns the id in the key of an unfinished flow, or an absent slice if the key is damaged. */
+/* Each unfinished flow has a key that consists of a type byte and its id. Returns that id, or a
+ * NULL slice if the key is damaged. */
 static jobq_slice flow_of_key(jobq_slice key)
 {
     const jobq_slice id = jobq__slice((const char *)key.p + 1, key.n - 1);
@@ -96,10 +108,11 @@ static jobq_slice flow_of_key(jobq_slice key)
     return jobq_id_is_flow(id.p, id.n) ? id : jobq__slice(NULL, 0);
 }
 
+/* Reports the matching members of all unfinished flows that are stored in the queue `home`. */
 static int search_queue(search *self, jobq_slice home)
 {
     const int64_t earlier_flows = self->flow_count;
-    jobq__txn *txn = &self->flows;
+    jobq__txn *txn = &self->home_txn;
     jobq_kv_range page;
     jobq_slice flow;
     int rc;
@@ -120,10 +133,11 @@ static int search_queue(search *self, jobq_slice home)
         }
     }
 
-    check_pending(self);
+    flush_unread(self);
     rc = txn->error;
     jobq__txn_free(txn);
-    /* A member that has left its flow may still be on the way to another queue (txn/outbox.h). */
+    /* A flow sends a member to another queue as a message, so the job is briefly in neither place.
+     * Deliver those messages now, so that the caller's next scan of the queues finds the jobs. */
     if (rc == 0 && self->flow_count > earlier_flows)
         jobq__coordinator_catch_up(self->run->queue->store, home, JOBQ__CATCH_UP_MS);
     return rc;
