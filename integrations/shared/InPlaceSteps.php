@@ -20,7 +20,7 @@ use JobQueue\UndoFailed;
  */
 class InPlaceSteps
 {
-    /** What Symfony's Steps::fail() has thrown. step() throws it instead of StepFailed. */
+    /** Symfony's adapter sets this if the job fails itself on purpose. step() then throws it instead of StepFailed. */
     public ?\Throwable $failedWith = null;
 
     /** @var list<array{\Closure, Step}> the pending undos and their arguments, oldest first */

@@ -34,10 +34,15 @@ use Monolog\LogRecord;
  */
 final class JobLogHandler extends AbstractProcessingHandler
 {
-    /** Identifies the record that was copied last. A stack of channels can have several of these handlers. */
-    private static ?object $lastTime = null;
+    /**
+     * Prevents a second copy of a record if a stack of channels has several of these handlers. Monolog clones records,
+     * but the clones share one datetime object, so its identity identifies the record.
+     */
+    private static ?object $lastCopiedDatetime = null;
 
-    /** Identifies the attempt that was last told about missing lines. */
+    /**
+     * The attempt whose log last got the notice about missing lines: the job's id and its delivery number (`fence`).
+     */
     private string $notifiedAttempt = '';
 
     /** @param \Closure(LogRecord): ?Job $jobOf */
@@ -85,26 +90,29 @@ final class JobLogHandler extends AbstractProcessingHandler
         try {
             $this->write($record);
         } catch (\Throwable) {
-            // The copy must not fail a job, whose record a buffering handler might never have formatted.
+            // A processor or formatter has thrown. That must not fail the job, because without this copy it might
+            // never have been called.
         }
 
-        return false;
+        return false; // The record goes on to the other handlers.
     }
 
     protected function write(LogRecord $record, mixed ...$arguments): void
     {
-        $job = $record->datetime === self::$lastTime ? null : ($this->jobOf)($record);
+        $job = $record->datetime === self::$lastCopiedDatetime ? null : ($this->jobOf)($record);
         if (!$job) {
             return;
         }
-        $skipped = null;
-        $line = $this->format($this->channel->getHandlers(), $record, $skipped);
+        $opaqueHandler = null;
+        $line = $this->format($this->channel->getHandlers(), $record, $opaqueHandler);
         if ($line !== null) {
             $job->log($line);
-            self::$lastTime = $record->datetime;
-        } elseif ($skipped && $this->notifiedAttempt !== "$job->id $job->fence") {
+            self::$lastCopiedDatetime = $record->datetime;
+        } elseif ($opaqueHandler && $this->notifiedAttempt !== "$job->id $job->fence") {
             $this->notifiedAttempt = "$job->id $job->fence";
-            $job->log("Log lines are missing, because $skipped might redact them. See the setting job_log_channels.");
+            $job->log(
+                "Log lines are missing, because $opaqueHandler might redact them. See the setting job_log_channels.",
+            );
         }
     }
 
@@ -112,9 +120,9 @@ final class JobLogHandler extends AbstractProcessingHandler
      * Returns the record as the first of the handlers would write it, or null if none is known to write it.
      *
      * @param array<HandlerInterface> $handlers
-     * @param string|null $skipped receives the class of a handler whose output is unknown
+     * @param string|null $opaqueHandler receives the class of a handler whose output is unknown
      */
-    private function format(array $handlers, LogRecord $record, ?string &$skipped): ?string
+    private function format(array $handlers, LogRecord $record, ?string &$opaqueHandler): ?string
     {
         foreach ($handlers as $handler) {
             $writesNothing = $handler instanceof NullHandler || $handler instanceof NoopHandler;
@@ -131,13 +139,13 @@ final class JobLogHandler extends AbstractProcessingHandler
                 // Monolog has no getter for a group's members.
                 /** @var array<HandlerInterface> $members */
                 $members = (new \ReflectionProperty($handler, 'handlers'))->getValue($handler);
-                $line = $this->format($members, $processed, $skipped);
+                $line = $this->format($members, $processed, $opaqueHandler);
             } elseif (
                 $handler instanceof FingersCrossedHandler ||
                 $handler instanceof FilterHandler ||
                 $handler instanceof SamplingHandler
             ) {
-                $line = $this->format([$handler->getHandler($processed)], $processed, $skipped);
+                $line = $this->format([$handler->getHandler($processed)], $processed, $opaqueHandler);
             } elseif (
                 $handler instanceof AbstractProcessingHandler ||
                 ($this->copiesForwarded && $handler instanceof FormattableHandlerInterface)
@@ -146,7 +154,7 @@ final class JobLogHandler extends AbstractProcessingHandler
             } elseif ($this->copiesForwarded) {
                 $line = $this->getFormatter()->format(self::withoutTraces($processed));
             } else {
-                $skipped = get_debug_type($handler);
+                $opaqueHandler = get_debug_type($handler);
                 continue;
             }
             if (is_string($line)) {
@@ -179,7 +187,10 @@ final class JobLogHandler extends AbstractProcessingHandler
         return $processors;
     }
 
-    /** A job's log has a size limit, so a stack trace would displace the earlier lines. */
+    /**
+     * Replaces each exception in the record's context by its message. A job's log has a size limit, so a stack trace
+     * would displace the earlier lines.
+     */
     private static function withoutTraces(LogRecord $record): LogRecord
     {
         $shorten = static fn(mixed $item) => $item instanceof \Throwable ? $item->getMessage() : $item;

@@ -52,7 +52,7 @@ return [
     // Megabytes per queue for the summaries of the last week's completed jobs. 8 holds over 20,000.
     'history_size' => 8,
 
-    // How long every completed job is kept. The dashboard lists recent jobs without this.
+    // How long a completed job is kept in full. With 0, the dashboard still lists the summaries of recent jobs.
     'keep_done' => 0,
 
     // How long a failed job is kept, such as 7 * 86400. 0 keeps it until you retry or delete it.
@@ -61,14 +61,14 @@ return [
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,
 
-    // The channels whose lines are stored in addition to those of the default channel. List that one too if it has
-    // a buffering or custom handler behind which nothing is redacted.
+    // Other log channels whose lines are stored with the job. Lines that pass through a buffering or custom handler are
+    // left out, because it might redact them. List the default channel here to store its lines even then.
     'job_log_channels' => [],
 
     // The comma-separated keys of JobQueue\Secret. The first one encrypts. ShouldBeEncrypted does not use them.
     'secret_keys' => env('JOBQUEUE_KEYS'),
 
-    // A wait of this length raises JobQueue\Laravel\Events\LongWaitDetected. 0 turns the event off.
+    // JobQueue\Laravel\Events\LongWaitDetected is raised when a job has waited this long for a worker. 0 turns it off.
     'long_wait' => 60,
 
     // Outside the local environment, users need the gates "viewJobQueue" and "changeJobQueue".

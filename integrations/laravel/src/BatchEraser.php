@@ -39,7 +39,7 @@ final class BatchEraser
 
         $unfinished = [];
         foreach ($batches->rowsWithCallbacks() as $row) {
-            if (!$this->matches($row->options)) {
+            if (!$this->callbacksMatch($row->options)) {
                 continue;
             }
             if ($row->finished_at === null) {
@@ -52,7 +52,8 @@ final class BatchEraser
         return $unfinished;
     }
 
-    private function matches(string $serializedOptions): bool
+    /** Whether the filter selects any job, closure or text in a batch's column `options`, which holds its callbacks. */
+    private function callbacksMatch(string $serializedOptions): bool
     {
         $options = SerializedJob::propertiesOf($serializedOptions);
         $queue = is_string($options['queue'] ?? null) ? $options['queue'] : null;
@@ -66,16 +67,17 @@ final class BatchEraser
                 }
             }
         } catch (ActionIncomplete) {
-            return true; // A part of a chain matches.
+            return true; // The filter throws this if only some jobs of a chain match, which is enough here.
         }
 
         return false;
     }
 
     /**
-     * Finds the jobs and closures in a value, and describes each as a payload of Laravel, which the filter can test.
+     * Finds the jobs and closures in a value, and builds a Laravel job payload for each, because the filter can test
+     * only those. For a closure, the payload holds its captured variables.
      *
-     * @return list<array> a payload as Laravel's for each job, and for the variables of each closure
+     * @return list<array>
      */
     private static function payloadsIn(mixed $value, int $depth): array
     {
@@ -84,6 +86,7 @@ final class BatchEraser
             return [];
         }
         $parts = $isSerialized ? SerializedJob::propertiesOf($value) : (array) $value;
+        // The objects were unserialized without their classes, so PHP has put the class name into this property.
         $class = $parts['__PHP_Incomplete_Class_Name'] ?? '';
         if (is_subclass_of($class, ShouldQueue::class)) {
             $command = $isSerialized ? $value : serialize($value);

@@ -12,11 +12,13 @@ use Illuminate\Support\Arr;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Laravel's batch repository, extended to tell jobqueue's store which batches are cancelled.
+ * Laravel's batch repository, extended to tell the store (the database that holds the jobs) about cancelled batches.
  *
- * A job of a cancelled batch usually returns at once and counts as done, so retrying it would lose it. The command line
- * cannot read Laravel's table. This class therefore stores a "refusal" for each cancelled batch: the message with which
- * the store refuses to retry its jobs. Deleting or pruning the batch removes the refusal.
+ * A job of a cancelled batch usually returns at once and counts as done, so retrying it would lose it. jobqueue's
+ * command line cannot read Laravel's table. This class therefore stores a "refusal" for each cancelled batch: the
+ * message with which the store refuses to retry its jobs. Deleting or pruning the batch removes the refusal.
+ *
+ * It also lets BatchEraser read and delete the callbacks of batches, which may hold personal data.
  *
  * The class is not final, so that tests can mock it.
  *
@@ -41,29 +43,29 @@ class Batches extends DatabaseBatchRepository
     public function cancel(string $batchId, ...$arguments)
     {
         parent::cancel($batchId, ...$arguments);
-        $this->updateStore($this->find($batchId), self::refusal($batchId));
+        $this->setRefusalIfCancelled($this->find($batchId), self::refusal($batchId));
     }
 
     public function delete(string $batchId, ...$arguments)
     {
         $batch = $this->find($batchId);
         parent::delete($batchId, ...$arguments);
-        $this->updateStore($batch, null);
+        $this->setRefusalIfCancelled($batch, null);
     }
 
     public function prune(\DateTimeInterface $before, ...$arguments)
     {
-        return $this->whilePruning($before, fn() => parent::prune($before, ...$arguments));
+        return $this->pruneWithRefusals($before, fn() => parent::prune($before, ...$arguments));
     }
 
     public function pruneUnfinished(\DateTimeInterface $before, ...$arguments)
     {
-        return $this->whilePruning($before, fn() => parent::pruneUnfinished($before, ...$arguments));
+        return $this->pruneWithRefusals($before, fn() => parent::pruneUnfinished($before, ...$arguments));
     }
 
     public function pruneCancelled(\DateTimeInterface $before, ...$arguments)
     {
-        return $this->whilePruning($before, fn() => parent::pruneCancelled($before, ...$arguments));
+        return $this->pruneWithRefusals($before, fn() => parent::pruneCancelled($before, ...$arguments));
     }
 
     /** @return \Generator<object> rows whose `options` are still serialized, because a closure would load its models */
@@ -81,7 +83,7 @@ class Batches extends DatabaseBatchRepository
         }
     }
 
-    /** Takes a row of rowsWithCallbacks(). The batch stays, because its jobs may still look it up. */
+    /** Removes the callbacks from a row of rowsWithCallbacks(). The batch stays, because its jobs may look it up. */
     public function deleteCallbacks(object $row): void
     {
         $options = Arr::except(SerializedJob::propertiesOf($row->options), self::CALLBACKS);
@@ -91,49 +93,53 @@ class Batches extends DatabaseBatchRepository
             ->update(['options' => $this->serialize($options)]);
     }
 
-    /** Calls $prune, and removes the store's records of the batches that it has deleted. */
-    private function whilePruning(\DateTimeInterface $before, \Closure $prune): int
+    /** Calls $prune, removes the refusals of the batches that it has deleted, and returns its count. */
+    private function pruneWithRefusals(\DateTimeInterface $before, \Closure $prune): int
     {
-        $cancelled = $this->connection
+        $cancelledQuery = $this->connection
             ->table($this->table)
             ->useWritePdo()
             ->whereNotNull('cancelled_at')
             ->where('created_at', '<', $before->getTimestamp());
         $connections = [];
-        foreach ($cancelled->lazyById(100) as $row) {
-            $connections[$row->id] = $this->connectionOf($this->toBatch($row));
+        foreach ($cancelledQuery->lazyById(100) as $row) {
+            $connections[$row->id] = $this->queueConnectionOf($this->toBatch($row));
         }
         $count = $prune();
-        foreach (array_diff_key($connections, $cancelled->pluck('id', 'id')->all()) as $id => $connection) {
+        $remaining = $cancelledQuery->pluck('id', 'id')->all();
+        foreach (array_diff_key($connections, $remaining) as $id => $connection) {
             $this->setRefusal($connection, $id, null);
         }
 
         return $count;
     }
 
-    private function updateStore(?Batch $batch, ?string $refusal): void
+    private function setRefusalIfCancelled(?Batch $batch, ?string $refusal): void
     {
         if ($batch?->cancelled()) {
-            $this->setRefusal($this->connectionOf($batch), $batch->id, $refusal);
+            $this->setRefusal($this->queueConnectionOf($batch), $batch->id, $refusal);
         }
     }
 
-    private function connectionOf(Batch $batch): string
+    private function queueConnectionOf(Batch $batch): string
     {
         $connection = $batch->options['connection'] ?? $this->app['config']['queue.default'];
 
         return (string) ($connection instanceof \UnitEnum ? $connection->value ?? $connection->name : $connection);
     }
 
-    /** An error of the store is only reported, because the batch has been changed and its callbacks must still run. */
+    /**
+     * Stores the refusal once the current transaction has committed, or removes it if it is null. An error of the store
+     * is only reported, because the batch has been changed and its callbacks must still run.
+     */
     private function setRefusal(string $connection, string $batchId, ?string $refusal): void
     {
-        $record = function () use ($connection, $batchId, $refusal): void {
+        $write = function () use ($connection, $batchId, $refusal): void {
             $driver = Queue::of($this->app, $connection);
             if ($driver) {
                 QueueInternals::refuseBatchRetries($driver->native(), $batchId, $refusal);
             }
         };
-        $this->connection->afterCommit(static fn() => rescue($record));
+        $this->connection->afterCommit(static fn() => rescue($write));
     }
 }

@@ -41,6 +41,8 @@ final class Connector implements ConnectorInterface
         $database = $this->store->databaseOf($config);
         $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config));
 
+        // $database names the application's connection that the jobs belong to, if any. With SQLite, they are not in
+        // that database itself, but in memory (in tests) or in a file next to it.
         return new Queue(
             $native,
             $config,
@@ -51,8 +53,9 @@ final class Connector implements ConnectorInterface
     }
 
     /**
-     * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes
-     * nor payload size, and wait for SQLite's write lock as long as PDO does.
+     * Returns the options for the extension's JobQueue\Queue: the setting `options`, plus a default for each one that
+     * neither it nor the DSN sets. The defaults imitate Laravel's own drivers, which limit neither crashes nor payload
+     * size, and wait 60 seconds for SQLite's write lock, as PDO does.
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {

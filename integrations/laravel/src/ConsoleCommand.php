@@ -17,7 +17,8 @@ use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
 /**
- * `artisan jobqueue COMMAND`: the library's command line on the store of a queue connection.
+ * `artisan jobqueue COMMAND`: runs a command of the C library, such as `status`, on the store (the database or Redis
+ * server) of a queue connection.
  *
  * @internal
  */
@@ -42,10 +43,13 @@ final class ConsoleCommand extends Command
     public function handle(): int
     {
         if (!($this->input instanceof ArgvInput)) {
-            $this->input->bind($this->getDefinition()); // Throws for an option that would be lost.
+            // Artisan::call() has no raw command line to pass on. This throws for an unknown option, which would
+            // otherwise be ignored.
+            $this->input->bind($this->getDefinition());
         }
         $line = self::parse($this->input);
         $artisan = $this->getApplication();
+        // Some commands are Artisan's own: `jobqueue work` runs jobqueue:work, for example.
         if ($artisan->has($line->frameworkName())) {
             return $artisan->find($line->frameworkName())->run($line->frameworkInput(), $this->output->getOutput());
         }
@@ -59,7 +63,10 @@ final class ConsoleCommand extends Command
         return $line->command() === 'help' ? $line->printHelp($artisan, $this->output) : $this->runOnStore($line);
     }
 
-    /** Artisan answers --help with its own command, which knows only generic options. This answers and silences it. */
+    /**
+     * Prints the library's help for `artisan jobqueue --help`. Artisan runs its own command `help` for that, which
+     * knows only the generic options, so its output is turned off.
+     */
     public static function replaceHelp(CommandStarting $event): void
     {
         if ($event->command === 'help' && CommandLine::isSubjectOfHelp($event->input)) {
@@ -90,7 +97,7 @@ final class ConsoleCommand extends Command
             return self::INVALID;
         }
 
-        // `copy` also takes the values of the setting "store", whose DSNs have parts such as Redis's prefix.
+        // `copy` takes two DSNs. Here, a short name as in the setting `store`, such as redis:cache, is expanded to one.
         if ($line->command() === 'copy') {
             foreach (preg_grep('~^(sqlite|(database|redis)(:[^/]+)?)$~', $line->words) as $i => $store) {
                 $line->words[$i] = $this->laravel->make(Store::class)->dsn(['store' => $store]);
@@ -105,7 +112,11 @@ final class ConsoleCommand extends Command
         return $line->run($driver->native(), $output);
     }
 
-    /** Whether the command may delete waiting jobs without telling Laravel. `forget` needs --state to select those. */
+    /**
+     * Whether the command may delete waiting jobs without releasing their unique locks or updating their batches. Only
+     * an erasure, which deletes one person's jobs in all states, does those things. Without --state, `forget` deletes
+     * only failed jobs.
+     */
     private static function needsDeletionNote(CommandLine $line): bool
     {
         $options = implode(' ', $line->words);

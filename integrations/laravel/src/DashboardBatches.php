@@ -84,6 +84,7 @@ final class DashboardBatches
             'id' => $id,
             'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
             'error' => $row && !$this->hidesErrors ? mb_scrub(Str::before($row->exception, "\n")) : null,
+            // Only a failed job that was read from jobqueue's own store (a "dead" job) has a reason. See FailedJobs.
             'is_dead' => isset($row->reason),
         ];
     }
@@ -95,6 +96,7 @@ final class DashboardBatches
         return [
             'id' => $batch->id,
             'name' => $batch->name,
+            // Laravel counts a failed job as pending too.
             'state' => match (true) {
                 $batch->cancelled() => 'cancelled',
                 $batch->pendingJobs > $failed => 'running',

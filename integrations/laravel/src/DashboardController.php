@@ -50,10 +50,11 @@ final class DashboardController
             readOnly: !$mayChange,
             hidePayloads: $hidesPayloads,
         );
-        [$basePath, $target] = self::splitUrl($request);
-        // Otherwise back() in another tab would lead to the API.
+        [$basePath, $pathAndQuery] = self::splitUrl($request);
+        // Laravel does not remember an Ajax request as the previous URL. Without this header, a redirect with back() in
+        // another tab of the application would lead to the dashboard's API.
         $request->headers->set('X-Requested-With', 'XMLHttpRequest');
-        if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
+        if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $pathAndQuery, $match)) {
             $batches = $this->app->make(DashboardBatches::class, ['hidesErrors' => $hidesPayloads]);
 
             return $batches->reply($match[1] ?? null, $request->query->get('after'));
@@ -61,7 +62,7 @@ final class DashboardController
 
         [$status, $headers, $body] = $dashboard->handle(
             $request->getRealMethod(),
-            $target,
+            $pathAndQuery,
             $basePath,
             self::CSRF_HEADER,
             $token,
@@ -70,22 +71,25 @@ final class DashboardController
         );
 
         // This tells the page to show its list of batches.
-        if ($target === '/api/info' && $status === 200 && $body !== '') {
+        if ($pathAndQuery === '/api/info' && $status === 200 && $body !== '') {
             $body = json_encode(['batches' => true] + json_decode($body, true));
         }
+        // If a whole queue was resumed, and not only some of its jobs, Laravel's own pause has to end too.
         if (
             $status === 200 &&
             !$request->hasAny('name', 'group', 'tag', 'arg') &&
-            preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)
+            preg_match('~^/api/queues/([^/?]+)/resume~', $pathAndQuery, $match)
         ) {
             $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
         }
         if ($isChange) {
-            $this->app['log']->channel($settings['log_channel'] ?? null)->notice("jobqueue dashboard: POST $target", [
-                'user' => $request->user()?->getAuthIdentifier(),
-                'ip' => $request->ip(),
-                'status' => $status,
-            ]);
+            $this->app['log']
+                ->channel($settings['log_channel'] ?? null)
+                ->notice("jobqueue dashboard: POST $pathAndQuery", [
+                    'user' => $request->user()?->getAuthIdentifier(),
+                    'ip' => $request->ip(),
+                    'status' => $status,
+                ]);
         }
 
         return new Response($body, $status, $headers);
@@ -111,7 +115,8 @@ final class DashboardController
     }
 
     /**
-     * The route's own parameter is not used, because it is decoded and would lose an encoded slash in a queue's name.
+     * Splits /jobqueue/api/jobs?x=1 into /jobqueue and /api/jobs?x=1. The route's own parameter is not used, because it
+     * is decoded and would lose an encoded slash in a queue's name.
      *
      * @return array{string, string} the route's prefix, and the rest of the URL with its query string
      */
@@ -125,7 +130,9 @@ final class DashboardController
         return [$request->getBaseUrl() . $prefix, rtrim("/$path?{$request->server('QUERY_STRING')}", '?')];
     }
 
-    /** Authenticatable has no name, but the address for password resets identifies a user to their colleagues. */
+    /**
+     * Returns the name under which a change is recorded: the user's email address, or else their id. A guest has "".
+     */
     private static function userName(Request $request): string
     {
         $user = $request->user();
@@ -138,7 +145,7 @@ final class DashboardController
         return (string) ($email ?: "user {$user->getAuthIdentifier()}");
     }
 
-    /** Queue::isPaused() and queue:work read Laravel's own flags, which older versions of Laravel do not have. */
+    /** Clears the pause flags in Laravel's cache, which queue:work reads. Older versions of Laravel have none. */
     private function resumeInLaravel(string $queue, bool $all): void
     {
         $manager = $this->app['queue'];

@@ -28,6 +28,7 @@ final class DeadJob extends Base implements JobContract
         ?\Throwable $cause,
     ) {
         $this->error = new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause);
+        // A timeout or crash has no exception of its own, so this one shows where the job was at the time.
         if (!isset($info->lastError['class'])) {
             RecordedException::applyTrace($this->error, $info->lastError);
         }
@@ -36,25 +37,33 @@ final class DeadJob extends Base implements JobContract
         $this->queue = $info->queue;
     }
 
-    /** @internal Whether Laravel has already updated the batch and the locks of a dead job. */
+    /**
+     * Whether Laravel's fail() has already run for a dead job, and has updated its batch and locks. The store has no
+     * flag for that, so it is inferred from the reason of the job's death and from its last attempt.
+     *
+     * @internal
+     */
     public static function wasFailedByLaravel(JobInfo $info): bool
     {
-        // When the last try of a step is interrupted, Laravel fails the job, but the store records the interruption.
+        // `failed_by_handler` is the usual reason after Laravel's fail(). But if a step (see HasSteps) was interrupted
+        // on its last try, the store records the kind of interruption, which also replaces the exception's class.
         $stepWasInterrupted = in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true);
         if ($info->reason === 'failed_by_handler' || $stepWasInterrupted) {
             return true;
         }
 
-        // The reason is `cancelled` also if Laravel failed the job after the cancel request, so the history decides.
-        $last = last($info->history);
-        $hasFailed = $info->failures > 0 && ($last['outcome'] ?? null) === 'failed';
-        $wasRetried = isset($last['trace']); // The history has a trace only for an attempt that was retried.
+        // Other reasons are ambiguous. For example, a job is `cancelled` also if Laravel failed it after the cancel
+        // request. Laravel can have failed the job only if its last attempt ended in a failure that was not retried.
+        $lastAttempt = last($info->history);
+        $hasFailed = $info->failures > 0 && ($lastAttempt['outcome'] ?? null) === 'failed';
+        $wasRetried = isset($lastAttempt['trace']); // The history has a trace only for an attempt that was retried.
         if (!$hasFailed || $wasRetried) {
             return false;
         }
 
-        // Laravel's failures have an exception class. Those from Job::checkUndos() may have only a reason.
-        return $last['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
+        // Such a failure normally has an exception class. It may have only one of these reasons if Laravel failed the
+        // job after reversing its steps, or trying to (see Job::checkUndos()).
+        return $lastAttempt['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
     }
 
     /** Unlike jobqueue, Laravel counts a release as an attempt. */

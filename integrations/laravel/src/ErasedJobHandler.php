@@ -37,7 +37,7 @@ final class ErasedJobHandler extends CallQueuedHandler
         try {
             $batchId = JobOptions::batchIdOf($envelope);
             $hasDueCallbacks = $batchId !== null && $this->updateBatch($batchId, $fields);
-            $this->releaseLock($fields);
+            $this->releaseUniqueLock($fields);
         } catch (\Throwable $e) {
             throw new \RuntimeException(
                 "a deleted job \"$job->name\" may still hold its unique lock or count in its batch: {$e->getMessage()}",
@@ -51,7 +51,7 @@ final class ErasedJobHandler extends CallQueuedHandler
         }
     }
 
-    /** Returns whether the end of the job would have triggered then() or finally(). */
+    /** Counts the job as finished in its batch. Returns whether then() or finally() should now have run. */
     private function updateBatch(string $batchId, array $fields): bool
     {
         $batches = $this->container->make(BatchRepository::class);
@@ -74,7 +74,7 @@ final class ErasedJobHandler extends CallQueuedHandler
             ($counts->allJobsHaveRanExactlyOnce() && $batch->hasFinallyCallbacks());
     }
 
-    private function releaseLock(array $fields): void
+    private function releaseUniqueLock(array $fields): void
     {
         $class = $fields['data']['commandName'];
         $isListener = $class === CallQueuedListener::class;
@@ -84,8 +84,9 @@ final class ErasedJobHandler extends CallQueuedHandler
         try {
             $this->ensureUniqueJobLockIsReleased($this->getCommand($fields['data']));
         } catch (ModelNotFoundException $e) {
-            // A person's models are often deleted first. For that case, Laravel names the lock in a job's context.
-            // The context of a listener could only name the lock of the job that has raised the event.
+            // The job cannot be unserialized, because the person's models were deleted first. Laravel also puts the
+            // lock's key into the payload's context, so that is used instead. This does not work for a listener, whose
+            // context is copied from the job that raised the event.
             $context = $fields['illuminate:log:context']['hidden'] ?? [];
             if ($isListener || !isset($context['laravel_unique_job_key'])) {
                 throw $e;

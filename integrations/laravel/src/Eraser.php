@@ -20,6 +20,7 @@ use JobQueue\JobInfo;
  */
 final class Eraser
 {
+    /** The name under which the callbacks are registered with the library. */
     public const FRAMEWORK = 'laravel';
 
     /** The pages are small, because they include the payloads. */
@@ -43,7 +44,7 @@ final class Eraser
         return $items;
     }
 
-    /** Returns the result of Queue::message() for Laravel's decoded payload. */
+    /** Converts Laravel's decoded payload to the named arguments of JobQueue\Queue::push(). */
     public function messageOf(array $fields): array
     {
         $envelope = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_INVALID_UTF8_SUBSTITUTE | JSON_THROW_ON_ERROR);
@@ -52,6 +53,8 @@ final class Eraser
     }
 
     /**
+     * Deletes the matching rows of failed_jobs and the matching callbacks of batches.
+     *
      * @param array<string, string> $criteria the filter, as named arguments of JobQueue\Queue::jobs()
      * @param array $erased its keys are the ids of the jobs that the library has erased
      * @return array{int, string} the number of deleted failed jobs, and a message about what remains, or ""
@@ -59,20 +62,24 @@ final class Eraser
     public function erase(array $criteria, array $erased, bool $dryRun): array
     {
         $filter = new ErasureFilter($criteria, $this);
-        [$count, $rows] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
-        $batches = (new BatchEraser($filter))->erase($dryRun);
+        [$count, $keptIds] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
+        $batchIds = (new BatchEraser($filter))->erase($dryRun);
+        // Each message is reported with its list, unless the list is empty.
         $problems = [
-            'only some jobs match in the chains of these failed jobs, which queue:forget deletes' => $rows,
-            'repeat this when these batches, whose callbacks match, have finished or are cancelled' => $batches,
-            'other stores may have matching jobs, so repeat this with' => $this->otherStores($filter, $erased),
+            'only some jobs match in the chains of these failed jobs, which queue:forget deletes' => $keptIds,
+            'repeat this when these batches, whose callbacks match, have finished or are cancelled' => $batchIds,
+            'other stores may have matching jobs, so repeat this with' => $this->optionsForOtherStores(
+                $filter,
+                $erased,
+            ),
         ];
         $describe = static fn(array $items, string $problem) => "$problem: " . implode(', ', $items);
 
         return [$count, collect($problems)->filter()->map($describe)->implode('; ')];
     }
 
-    /** @return list<string> an option that selects each other store that has matching jobs or cannot be read */
-    private function otherStores(ErasureFilter $filter, array $erased): array
+    /** @return list<string> "--connection=NAME" for each other store that has matching jobs or cannot be read */
+    private function optionsForOtherStores(ErasureFilter $filter, array $erased): array
     {
         $options = [];
         $seen = [$this->driver->location() => true];
@@ -87,8 +94,10 @@ final class Eraser
                     $options[] = "--connection=$name";
                 }
             } catch (ActionIncomplete) {
+                // Some jobs of a chain match.
                 $options[] = "--connection=$name";
             } catch (\Exception $e) {
+                // The store cannot be read.
                 $options[] = "--connection=$name ({$e->getMessage()})";
             }
         }
@@ -96,15 +105,18 @@ final class Eraser
         return $options;
     }
 
-    /** Ignores the erased jobs, because two DSNs can still lead to the same store. */
+    /**
+     * Whether the store of $other has a matching job. Those in $erased do not count, because two different DSNs can
+     * lead to the same store.
+     */
     private static function hasMatches(Queue $other, ErasureFilter $filter, array $erased): bool
     {
         $job = $other->native()->jobs(...$filter->criteria + ['state' => 'any', 'limit' => 1])[0] ?? null;
         if ($job) {
             return !isset($erased[$job->id]);
         }
-        // Unlike jobs(), an erasure also matches a job by the earlier and later members of its chain. The context
-        // entries "$origin" and "$eraser" mark the jobs that may have those.
+        // Unlike jobs(), an erasure also matches a job by the other members of its chain, so those are tested here. A
+        // job with earlier members has the context entry "$origin", and one with later members has "$eraser".
         $after = null;
         while ($page = $other->native()->jobs(state: 'any', limit: self::PAGE_SIZE, after: $after)) {
             foreach ($page as $job) {

@@ -27,6 +27,8 @@ final class ErasureFilter
     public function __construct(public readonly array $criteria, private readonly Eraser $eraser)
     {
         $this->scratch = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
+        // The scratch store has to look inside chains as the real one does. It must not touch failed_jobs, so the first
+        // callback only reports 0 deleted jobs and no problem.
         QueueInternals::setEraser(
             $this->scratch,
             Eraser::FRAMEWORK,
@@ -47,6 +49,7 @@ final class ErasureFilter
         }
         $fields = is_array($envelope) ? $envelope : (array) (json_decode($envelope, true) ?? $envelope);
         $message = $this->eraser->messageOf($fields);
+        // A search for text also covers the error of a failed job.
         $message['payload']['exception'] = $exception;
         $id = $this->scratch->push(...Arr::only($message, ['job', 'payload', 'sensitive', 'tags', 'group', 'context']));
         try {

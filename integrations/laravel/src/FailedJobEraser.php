@@ -18,27 +18,34 @@ use JobQueue\Internal\QueueInternals;
  */
 final class FailedJobEraser
 {
-    private const NOTICE =
+    private const USE_ARTISAN_MESSAGE =
         'Laravel keeps failed jobs in failed_jobs, which this program cannot reach; ' .
         'repeat this with "php artisan jobqueue forget"';
 
     public function __construct(private readonly Container $app, private readonly Queue $driver) {}
 
     /**
-     * Records in the store that failed jobs exist outside it. The standalone jobqueue program cannot delete those, so
-     * its erasures then fail with NOTICE.
+     * Job calls this when it fails. If the failed-job driver keeps a copy outside jobqueue's store, this leaves a note
+     * in the store. The standalone jobqueue program cannot delete such copies, so the note makes it tell the user to
+     * erase with Artisan.
      */
     public function noteFailure(): void
     {
         $failer = $this->app->make('queue.failer');
         if (!($failer instanceof FailedJobs || $failer instanceof NullFailedJobProvider)) {
             rescue(
-                fn() => QueueInternals::noteExternalRecords($this->driver->native(), Eraser::FRAMEWORK, self::NOTICE),
+                fn() => QueueInternals::noteExternalRecords(
+                    $this->driver->native(),
+                    Eraser::FRAMEWORK,
+                    self::USE_ARTISAN_MESSAGE,
+                ),
             );
         }
     }
 
     /**
+     * Deletes each row that matches the filter, or whose job was erased in the store.
+     *
      * @param array $erased its keys are the ids of the jobs that were erased in the store
      * @return array{int, list<int|string>} the number of deleted rows, and the ids of the rows that were kept because
      *     only a part of their chain matches
@@ -67,10 +74,12 @@ final class FailedJobEraser
                     }
                     $count++;
                 } catch (ActionIncomplete) {
-                    // The job still has steps to undo, so it keeps its row. The erasure has reported that.
+                    // The store keeps a job that may still have to reverse its steps (see HasSteps), so the row stays
+                    // too. `jobqueue forget` has already reported that job.
                 }
             }
         }
+        // No rows remain, so the note of noteFailure() is removed.
         if (!$dryRun && $count === count($ids)) {
             QueueInternals::noteExternalRecords($this->driver->native(), Eraser::FRAMEWORK, null);
         }
@@ -78,6 +87,7 @@ final class FailedJobEraser
         return [$count, $partlyMatching];
     }
 
+    /** Returns the id that the row's job has, or had, in the store. */
     private static function jobIdOf(object $row): string
     {
         $fields = json_decode($row->payload, true);

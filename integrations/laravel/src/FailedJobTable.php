@@ -42,7 +42,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return parent::forget($id, ...$arguments);
     }
 
-    /** Leaves the job in the store. */
+    /** Deletes only the row, and leaves the job in the store. */
     public function forgetRow(string $uuid): void
     {
         parent::forget($uuid);
@@ -58,7 +58,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $this->deleteWithDeadJobs(fn() => parent::prune($before, ...$arguments));
     }
 
-    /** Returns the result of $deleteRows. It cannot spare rows, so those of refused jobs are inserted again. */
+    /** Calls $deleteRows, deletes the dead jobs of the rows that are gone afterwards, and returns the call's result. */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
         $deadIdsByConnection = [];
@@ -70,11 +70,12 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
             }
         }
 
-        $copies = $this->rowsWithPendingUndos($deadIdsByConnection);
+        // Laravel's flush() and prune() cannot skip rows, so those that must stay are read first and inserted again.
+        $rowsToKeep = $this->rowsWithPendingUndos($deadIdsByConnection);
         $result = $deleteRows();
         $remaining = $deadIdsByConnection ? array_flip($this->ids()) : [];
-        foreach (array_diff_key($copies, $remaining) as $copy) {
-            $this->getTable()->insert(Arr::except((array) $copy, 'id'));
+        foreach (array_diff_key($rowsToKeep, $remaining) as $deletedRow) {
+            $this->getTable()->insert(Arr::except((array) $deletedRow, 'id'));
         }
 
         $refusals = [];
@@ -86,6 +87,8 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     }
 
     /**
+     * Returns the rows whose dead jobs the store would refuse to delete.
+     *
      * @param array<array<string>> $deadIdsByConnection the ids of dead jobs, each under the uuid of its row
      * @return array<object> by uuid
      */
@@ -102,7 +105,8 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     }
 
     /**
-     * A store that is down is reported, but does not fail the deletion of rows.
+     * Deletes dead jobs from the store, and returns its refusals. A store that is down is reported, but does not fail
+     * the deletion of rows.
      *
      * @return array<ActionIncomplete> for the jobs that have pending undos, with the keys of $ids
      */

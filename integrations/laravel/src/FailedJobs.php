@@ -16,9 +16,11 @@ use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\State;
 
 /**
- * The `jobqueue` failed-job driver: a view of the dead (permanently failed) Laravel jobs of all jobqueue connections.
- * Jobs of other connections cannot become dead jobs, so their failures are kept in the failed_jobs table.
- * Cancelled jobs are not listed or counted, but they are found by id, flushed and pruned.
+ * The `jobqueue` failed-job driver. A job that has failed permanently stays in jobqueue's store as a "dead" job. This
+ * class presents the dead jobs of all jobqueue connections as if they were rows of failed_jobs.
+ *
+ * The failures of other queue drivers are still kept in that table, so most methods combine both sources. A cancelled
+ * job is dead too. It is not listed or counted, but it is found by id, flushed and pruned.
  *
  * @internal
  */
@@ -31,7 +33,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             $app['config']['queue.failed.database'],
             $app['config']['queue.failed.table'] ?? 'failed_jobs',
         );
-        // A developer may have neither the extension nor the table.
+        // A developer may have neither the extension nor the table. The table in Fallback's SQLite file is used then.
         if (
             Fallback::isActive($app) &&
             extension_loaded('pdo_sqlite') &&
@@ -47,7 +49,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         return $app['config']['queue.failed.driver'] === 'jobqueue';
     }
 
-    /** Job::delete() has recorded the failure of a jobqueue job already. */
+    /** Inserts a row only for other queue drivers. Job::delete() has already stored a jobqueue job as dead. */
     public function log($connection, $queue, $payload, $exception, ...$arguments)
     {
         return Queue::of($this->app, $connection)
@@ -58,7 +60,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** The latest dispatch comes first. */
     public function ids($queue = null, ...$arguments)
     {
-        $deadIds = $this->dead($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys();
+        $deadIds = $this->deadRows($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys();
 
         return array_values(array_unique([...$deadIds, ...$this->idsInTable($queue, ...$arguments)]));
     }
@@ -73,11 +75,15 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         return $this->mapAll(static fn(object $row) => $row, ...$arguments);
     }
 
-    /** @param \Closure $convert replaces each row as soon as it is read, so that its payload can be freed */
+    /**
+     * Like all(), but returns the result of $convert for each row.
+     *
+     * @param \Closure $convert replaces each row as soon as it is read, so that its payload can be freed
+     */
     public function mapAll(\Closure $convert, ...$arguments): array
     {
         $rows = [];
-        foreach ($this->dead()->concat($this->hasTable() ? parent::all(...$arguments) : []) as $row) {
+        foreach ($this->deadRows()->concat($this->hasTable() ? parent::all(...$arguments) : []) as $row) {
             $rows[$row->id] ??= ['time' => $row->failed_at, 'row' => $convert($row)];
         }
 
@@ -86,7 +92,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function count($connection = null, $queue = null, ...$arguments)
     {
-        $ids = $this->dead($queue)
+        $ids = $this->deadRows($queue)
             ->when($connection, fn($rows) => $rows->where('connection', $connection))
             ->pluck('id')
             ->all();
@@ -94,6 +100,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             return count(array_unique($ids));
         }
 
+        // A dead job that also has a row counts once.
         return count(array_diff(array_unique($ids), parent::ids())) + parent::count($connection, $queue, ...$arguments);
     }
 
@@ -148,17 +155,23 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null);
     }
 
-    /** Deletes by filter, so that a job that is retried and fails again meanwhile keeps its new record. */
+    /**
+     * Deletes the dead Laravel jobs, including cancelled ones, and returns their number. $olderThan is in seconds.
+     *
+     * It deletes by name and age instead of by id, so that a job that is retried and fails again meanwhile is kept.
+     */
     private function deleteDead(int|float|null $olderThan, ?string $queue): int
     {
         $deleted = 0;
         $refusal = null;
         foreach (Queue::all($this->app) as $driver) {
-            foreach ($driver->deadJobs($queue, $olderThan, 'any')->pluck('name')->unique(strict: true) as $name) {
+            $names = $driver->deadJobs($queue, $olderThan, reason: 'any')->pluck('name')->unique(strict: true);
+            foreach ($names as $name) {
                 try {
                     $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
                 } catch (ActionIncomplete $e) {
-                    $refusal ??= $e; // A job with pending undos must not keep the others from being deleted.
+                    // The store keeps a job that may still have to reverse its steps. The others are deleted anyway.
+                    $refusal ??= $e;
                 }
             }
         }
@@ -166,8 +179,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         return $refusal ? throw $refusal : $deleted;
     }
 
-    /** Connections that share a store yield the same jobs. */
-    private function dead(?string $queue = null): LazyCollection
+    /** Yields a row for each dead job. A job appears more than once if several connections share its store. */
+    private function deadRows(?string $queue = null): LazyCollection
     {
         return LazyCollection::make(Queue::all($this->app))->flatMap(
             fn($driver) => $driver->deadJobs($queue)->map(fn($info) => self::row($driver, $info)),

@@ -56,7 +56,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 $handle = fn() => $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
                 $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
 
-                // Only a child job has a result to store, for the parent that waits for it.
+                // A result is stored only for a child job, whose parent waits for it in HasSteps::call(). Such a job
+                // has a flowId.
                 $isChild = $this->job->native()->flowId !== null;
                 $packed = $isChild ? StepValue::pack($result) : null;
                 $this->job->result = Job::isEncrypted($this->job->payload())
@@ -80,23 +81,28 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         return $command;
     }
 
-    /** A step may have deleted a model. The job continues with that property unset, so that reading it throws. */
+    /**
+     * Unserializes the job. Unlike in Laravel, a missing model does not fail a job that has completed steps, because
+     * one of those may have deleted it. The property is left unset, so that only reading it throws.
+     */
     private function restoreCommand(array $data, array $arguments): mixed
     {
         try {
             return parent::getCommand($data, ...$arguments);
         } catch (ModelNotFoundException $e) {
+            // restoreModel() identifies the trait SerializesModels.
             throw_unless(method_exists($data['commandName'], 'restoreModel') && $this->job->hasStoredSteps(), $e);
         }
 
         // Restores the properties one by one, to find those whose model is missing.
         $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
         $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
-        // Without its class name, the object is the array that SerializesModels has made.
+        // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
         foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
             try {
                 $command->__unserialize([$key => $value]);
             } catch (ModelNotFoundException) {
+                // The key of a private or protected property has a prefix that ends in a NUL byte.
                 $property = new \ReflectionProperty($command, last(explode("\0", $key)));
                 $unset = function (string $name): void {
                     unset($this->$name);
@@ -121,6 +127,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
         $this->dispatcher->locks?->releaseAbandoned();
+        // Only a job that continues after earlier steps gets this pipeline, which then runs its middleware.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
         $result = JobOptions::inheriting(
             $this->inheritanceOfBatchJobs($command),
@@ -128,6 +135,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 ? $pipeline->run($this->dispatchWithoutMiddleware(...))
                 : parent::dispatchThroughMiddleware($job, $command, ...$arguments),
         );
+        // These throw if the job has left a transaction open or has reversed its steps, so that Laravel does not take
+        // it for successful.
         $job->checkTransactions();
         $job->checkUndos();
 
@@ -147,6 +156,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** Returns what the jobs inherit that this one adds to a batch. See JobOptions::inheriting(). */
     private function inheritanceOfBatchJobs(object $command): array
     {
+        // This job starts a batch within a chain. The batch's jobs also carry the inheritance for the job that follows
+        // the batch, because the last of them dispatches it.
         if ($command instanceof ChainedBatch) {
             $inheritance = $this->job->inheritance();
 
@@ -157,8 +168,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     }
 
     /**
-     * An earlier run has released the lock of ShouldBeUniqueUntilProcessing, and it may belong to another dispatch by
-     * now.
+     * Releases the unique lock, unless an earlier run of a ShouldBeUniqueUntilProcessing job with steps has done so.
+     * The lock may belong to another dispatch by now.
      */
     protected function ensureUniqueJobLockIsReleased($command, ...$arguments)
     {
@@ -171,7 +182,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
     }
 
-    /** An encrypted job had the rest of its chain in its ciphertext, so the arguments of those jobs stay hidden too. */
+    /**
+     * Dispatches the next job of the chain with this job's tags. If this job is encrypted, the rest of its chain was
+     * encrypted with it, so the dashboard must not show the next job's arguments either.
+     */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
@@ -185,7 +199,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
     }
 
-    /** The job has counted as successful when the batch's callbacks run, so they cannot fail it. */
+    /**
+     * Updates the batch, which may run its callbacks and continue a chain. The job already counts as successful then,
+     * so a transaction that a callback leaves open is rolled back and reported, but does not fail the job.
+     */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {
         JobOptions::inheriting(

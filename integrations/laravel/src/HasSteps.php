@@ -12,15 +12,24 @@ use JobQueue\SignalTimedOut;
 use JobQueue\Step;
 
 /**
- * Durable steps for a queued job that uses InteractsWithQueue, as the trait Queueable does.
+ * Durable steps for a queued job that uses InteractsWithQueue, as the trait Queueable does. A step is a named part of
+ * handle() whose outcome is stored, so that a retry does not repeat it.
  *
  * Every run calls handle() from the top, and a step that has finished returns its stored outcome. sleep(), waitFor()
  * and call() suspend the job, which frees the process and uses no attempt. JobQueue\Job describes the methods in
- * detail. Without a worker nothing waits: functions and children run in place, sleeps return and waits time out.
+ * detail.
+ *
+ * A step can have an undo, a function that reverses it, such as a refund for a charge. The undos run, newest first, if
+ * the job is cancelled or "gives up": it calls fail(), or does not catch the failure of a step.
+ *
+ * Without a jobqueue worker, for example on the sync connection, nothing waits: steps and child jobs run at once in
+ * this process, sleeps return and waits time out.
  */
 trait HasSteps
 {
     protected ?string $jobqueueId = null;
+
+    /** Whether a dispatch has taken $jobqueueId, so that the next dispatch of this object needs a new one. */
     protected bool $jobqueueIdIsUsed = false;
 
     /**
@@ -56,7 +65,8 @@ trait HasSteps
     /**
      * Runs $function until it has succeeded once, and returns a copy of its result in this and every later run.
      *
-     * @param callable $function receives a JobQueue\Step, with a key and a cursor, if it has a required parameter
+     * @param callable $function if it has a required parameter, it receives a JobQueue\Step, which has an idempotency
+     *     key and can save the step's progress
      * @param int|null $tries 0 is unlimited, and null takes the job's
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null takes the job's
      * @param int|float|null $timeout seconds for each try; 0 is unlimited, and null takes the job's
@@ -107,7 +117,8 @@ trait HasSteps
     }
 
     /**
-     * Returns the value of the next signal of this name, and suspends the job until there is one.
+     * Returns the value of the next signal of this name, and suspends the job until there is one. A signal is a message
+     * that other code sends to the job with Queue::signal().
      *
      * @throws SignalTimedOut which fails the job without a retry, unless it is caught
      */
@@ -138,11 +149,12 @@ trait HasSteps
     /**
      * Dispatches a child job once, suspends this job until the child has ended, and returns the child's result.
      *
-     * @param object|string $job a queued job, whose handle() returns the result, or the name of a job outside Laravel
+     * @param object|string $job a queued job, whose handle() returns the result, or a "named job": the name of a
+     *     handler outside Laravel, such as one in Python
      * @param mixed $payload only for a named job
      * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in
      *     sleep()
-     * @param callable|null $undo as in step(), but it runs only if the child has succeeded or committed
+     * @param callable|null $undo as in step(), but it runs only if the child has succeeded or called commit()
      * @param mixed $options push options of a named job, which must include `queue`
      * @throws ChildFailed which fails the job without a retry, unless it is caught
      */
@@ -191,6 +203,7 @@ trait HasSteps
                     "Step [$name]: the key [$key] occurs twice. Each child job needs its own key.",
                 );
             }
+            // A worker needs the child in the form in which it is pushed. Without one, $parent is null.
             $children[$key] = $parent?->child($name, $job) ?? $job;
             $isLaravel[$key] = is_object($job);
         }

@@ -17,7 +17,8 @@ use Illuminate\Support\Str;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Keeps the scripts of an application working while Horizon is still installed.
+ * Keeps deployment scripts and health checks that call Horizon's commands working after a switch to jobqueue, whose
+ * worker pools correspond to Horizon's supervisors.
  *
  * Horizon is replaced if the connections of all its supervisors use the jobqueue driver. Its commands then act on the
  * pools, or fail. Otherwise it still has jobs to run, and its commands say that they do not cover the pools.
@@ -60,14 +61,14 @@ final class Horizon
         $this->app['events']->listen(CommandStarting::class, self::warn(...));
         if ($replaced->isNotEmpty()) {
             $names = $replaced->keys()->join(', ');
-            self::refuse(
+            self::replaceWithError(
                 $artisan,
                 'horizon',
                 "Horizon cannot run the supervisors [$names], whose connections use jobqueue. " .
                     'Remove them from config/horizon.php, or list the other connections in "replaces" too.',
             );
         }
-        // Horizon removes queue:listen from `artisan dev`.
+        // Horizon removes queue:listen from `artisan dev`, so nothing there would run jobqueue's jobs.
         if (class_exists(DevCommands::class)) {
             DevCommands::artisan(
                 $this->app['config']['jobqueue.pools'] ? 'jobqueue:start --reload' : 'jobqueue:work --reload',
@@ -79,7 +80,7 @@ final class Horizon
     private function replaceCommands(Kernel $artisan): void
     {
         foreach (Arr::except(self::ALTERNATIVES, ['horizon', 'horizon:status']) as $name => $alternative) {
-            self::refuse($artisan, $name, "jobqueue has replaced Horizon. Use \"php artisan $alternative\".");
+            self::replaceWithError($artisan, $name, "jobqueue has replaced Horizon. Use \"php artisan $alternative\".");
         }
         // Artisan binds $this in these closures to the command.
         $start = $this->start(...);
@@ -93,7 +94,7 @@ final class Horizon
             ->purpose('Run queue:forget or queue:flush');
     }
 
-    private static function refuse(Kernel $artisan, string $name, string $message): void
+    private static function replaceWithError(Kernel $artisan, string $name, string $message): void
     {
         $fail = function () use ($message): int {
             $this->error($message);
@@ -103,6 +104,7 @@ final class Horizon
         $artisan->command($name, $fail)->purpose($message)->ignoreValidationErrors();
     }
 
+    /** Runs jobqueue:start in place of `artisan horizon`, and warns of Horizon's queues that no pool serves. */
     private function start(Command $command): int
     {
         $environment = $command->option('environment') ?? $this->app->environment();
@@ -123,9 +125,11 @@ final class Horizon
         return $command->call('jobqueue:start');
     }
 
-    /** Health checks depend on Horizon's exit statuses, or search for its first sentence. */
+    /** Implements horizon:status. It keeps Horizon's exit statuses and first sentence, which health checks rely on. */
     private function status(Command $command): int
     {
+        // This gets one boolean for each queue of each running pool. poolName('') is the prefix of this application's
+        // pools.
         $paused = [];
         foreach (Queue::all($this->app) as $driver) {
             foreach ($driver->native()->workers() as $worker) {
@@ -147,7 +151,10 @@ final class Horizon
         return $status;
     }
 
-    /** Horizon's own command still runs, because it must stop Horizon in the deployment that switches. */
+    /**
+     * Restarts the pools after horizon:terminate. Horizon's own command still runs, because it must stop Horizon in the
+     * deployment that switches.
+     */
     private function restartAfterTerminate(CommandFinished $event): void
     {
         if ($event->command === 'horizon:terminate') {

@@ -26,6 +26,7 @@ final class InPlaceSteps extends Base
     /** @var \WeakMap<JobContract, self>|null */
     private static ?\WeakMap $running = null;
 
+    /** Returns the instance that remembers the steps of this job, or a new one if handle() was called directly. */
     public static function of(?JobContract $job): self
     {
         self::$running ??= new \WeakMap();
@@ -45,7 +46,8 @@ final class InPlaceSteps extends Base
         }
         unset(self::$running[$job]);
 
-        // After an exception, a worker may have failed the job because it has no tries left.
+        // hasFailed() is also true if a worker has failed the job because an exception used its last try, and that
+        // reverses nothing. It proves a call of fail() only if there was no exception or no worker.
         $hasCalledFail = $job->hasFailed() && (!$error || $job instanceof SyncJob || $job instanceof FakeJob);
         if ($hasCalledFail || $error instanceof StepException) {
             try {
@@ -80,20 +82,21 @@ final class InPlaceSteps extends Base
                 throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
             }
             $job = clone $job;
-            $attempt = new FakeJob();
+            // The FakeJob records whether the child calls $this->fail().
+            $queueJob = new FakeJob();
             if (method_exists($job, 'setJob')) {
-                $job->setJob($attempt);
+                $job->setJob($queueJob);
             }
 
             try {
                 $result = StepValue::pack(Bus::dispatchNow($job));
-                if ($attempt->hasFailed()) {
-                    throw $attempt->failedWith ?? new ManuallyFailedException();
+                if ($queueJob->hasFailed()) {
+                    throw $queueJob->failedWith ?? new ManuallyFailedException();
                 }
                 $results[$key] = $result;
-                self::end($attempt);
+                self::end($queueJob);
             } catch (\Throwable $e) {
-                self::end($attempt, $e);
+                self::end($queueJob, $e);
                 $errors[$key] = $e->getMessage();
                 if (method_exists($job, 'failed')) {
                     $job->failed($e);

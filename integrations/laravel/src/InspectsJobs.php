@@ -14,6 +14,9 @@ use JobQueue\State;
  * The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13.
  * native() returns the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
  *
+ * Laravel's "pending" covers two of jobqueue's states: ready, and blocked by a concurrency or rate limit. The backlog
+ * is the sum of the pending, delayed and reserved jobs. A dead job has failed permanently or was cancelled.
+ *
  * @internal
  */
 trait InspectsJobs

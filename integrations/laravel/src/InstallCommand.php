@@ -44,7 +44,7 @@ final class InstallCommand extends Command
         $oldName = $this->laravel['config']['queue.default'];
         $old = $this->laravel['config']['queue.connections'][$oldName] ?? [];
         $inherited = [
-            'store' => $this->option('store') ?? $this->storeOf($old),
+            'store' => $this->option('store') ?? $this->storeSettingFor($old),
             'queue' => (string) ($old['queue'] ?? 'default'),
             'after_commit' => (bool) ($old['after_commit'] ?? false),
         ];
@@ -64,7 +64,7 @@ final class InstallCommand extends Command
             return self::INVALID;
         }
         if ($isNew) {
-            $this->writeFile($path, $inherited);
+            $this->writeConfigFile($path, $inherited);
             if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
                 $this->components->warn(
                     "Jobs on the [$oldName] connection are not moved. " .
@@ -76,7 +76,7 @@ final class InstallCommand extends Command
 
         foreach ([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')] as $file) {
             if (is_file($file)) {
-                $this->selectDrivers($file);
+                $this->updateEnvFile($file);
             }
         }
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
@@ -88,7 +88,7 @@ final class InstallCommand extends Command
     }
 
     /** @param array{store: string, queue: string, after_commit: bool} $values */
-    private function writeFile(string $path, array $values): void
+    private function writeConfigFile(string $path, array $values): void
     {
         ['store' => $store, 'queue' => $queue, 'after_commit' => $afterCommit] = array_map(
             fn($value) => var_export($value, true),
@@ -109,7 +109,8 @@ final class InstallCommand extends Command
         );
     }
 
-    private function storeOf(#[\SensitiveParameter] array $current): string
+    /** Returns the setting `store`, such as "redis:cache", that keeps jobs where this queue connection has them. */
+    private function storeSettingFor(#[\SensitiveParameter] array $current): string
     {
         $driver = $current['driver'] ?? null;
 
@@ -118,7 +119,7 @@ final class InstallCommand extends Command
             : 'database';
     }
 
-    /** The pattern also covers the -wal, -shm and -reserve files. */
+    /** Makes Git ignore an SQLite file inside the project, and the files next to it that end in -wal and the like. */
     private function addToGitignore(string $file): void
     {
         $ignore = dirname($file) . '/.gitignore';
@@ -132,7 +133,7 @@ final class InstallCommand extends Command
         }
     }
 
-    private function selectDrivers(string $file): void
+    private function updateEnvFile(string $file): void
     {
         $text = file_get_contents($file);
         foreach (self::ENVIRONMENT as $name => $value) {

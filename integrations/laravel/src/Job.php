@@ -40,7 +40,10 @@ use JobQueue\UndoFailed;
  * Laravel decides whether the job is deleted, released or failed, and this class "settles" the job: it stores the first
  * of these outcomes, and ignores later ones. Inside a transaction, the outcome waits for that to end.
  *
- * The rest of the class serves jobs with steps (see HasSteps), for which it uses these terms:
+ * The store is the database that holds the jobs. A failed or cancelled job that stays there is "dead". A delivery is
+ * one reservation of the job by a worker, and the deadline is the time that the job's retryUntil() has returned.
+ *
+ * The rest of the class serves jobs with steps: named parts of handle() whose results are stored (see HasSteps).
  *
  * - A step suspends the job when it has to wait. That ends one run of handle(), but uses no attempt. To Laravel the job
  *   looks released, and it ignores release(), delete() and fail().
@@ -84,23 +87,47 @@ final class Job extends Base implements JobContract
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
+
+    /** Whether fire() has started the job. Laravel may also fail a job without running it. */
     private bool $fired = false;
+
+    /** True from the start of the job until endRun(). */
     private bool $running = false;
+
+    /** Whether the function of a step or undo is executing. */
     private bool $inStep = false;
+
+    /** Whether settle() has sent an outcome to the store. */
     private bool $settled = false;
+
+    /** Remembers a suspension, because isSuspended() does not ask the extension once the job is settled. */
     private bool $suspended = false;
+
+    /** Whether the job is failing because it was cancelled. failWithoutUndo() sets it. */
     private bool $cancelled = false;
+
+    /** Whether the failed-job driver is FailedJobTable. reportFailure() sets it, before it may swap that driver. */
     private bool $usesFailedJobTable = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
     private ?\Closure $deferredOutcome = null;
 
+    /** The exception with which the job has failed permanently. */
     private ?\Throwable $failure = null;
-    private ?array $decoded = null;
-    private ?int $timeoutSeconds = null;
+
+    private ?array $decodedPayload = null;
+
+    /** The timeout that queue:work has set for the job, or 0 for none. It is null until restartAlarm() needs it. */
+    private ?int $jobTimeoutSeconds = null;
+
+    /** The timeout of the executing step in seconds, if it has its own. */
     private int|float|null $stepTimeout = null;
 
-    /** @internal */
+    /**
+     * Wraps a reserved job. $inPool is true under jobqueue:work (PoolWorker), and false under queue:work.
+     *
+     * @internal
+     */
     public function __construct(
         Container $container,
         private readonly Queue $driver,
@@ -123,7 +150,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the job that is running a command with the trait HasSteps, or null if its steps run in place.
+     * Returns the Job that is running $command, an application's job with the trait HasSteps. Returns null if no
+     * jobqueue worker runs it, in which case its steps are called without being stored.
      *
      * @internal
      */
@@ -154,7 +182,11 @@ final class Job extends Base implements JobContract
         );
     }
 
-    /** @internal */
+    /**
+     * Whether an object or class uses the trait HasSteps.
+     *
+     * @internal
+     */
     public static function hasSteps(mixed $command): bool
     {
         return (is_object($command) || (is_string($command) && class_exists($command))) &&
@@ -177,14 +209,14 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the extension's job, prepared for a step.
+     * Returns the extension's job, after making it call atStepBoundary() for each step.
      *
      * @internal
      */
     public function forSteps(): Native
     {
         $job = \WeakReference::create($this);
-        JobInternals::guardSteps($this->native, static fn(string $name) => $job->get()?->beforeStoring($name));
+        JobInternals::guardSteps($this->native, static fn(string $name) => $job->get()?->atStepBoundary($name));
 
         return $this->native;
     }
@@ -216,6 +248,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
+     * Implements HasSteps::callAll(). The undo gets the job's retry settings.
+     *
      * @internal
      * @param array<array> $children results of child()
      */
@@ -232,7 +266,12 @@ final class Job extends Base implements JobContract
         return $this->forSteps()->callAll($name, $children, $within, ...$options);
     }
 
-    /** @return array{int, bool} the tries of a step that sets none, and whether the job's deadline has passed */
+    /**
+     * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline replaces `tries`.
+     * After the deadline, a step gets one try.
+     *
+     * @return array{int, bool} the tries (0 is unlimited), and whether the deadline has passed
+     */
     private function stepTries(): array
     {
         $deadline = $this->deadline();
@@ -272,7 +311,7 @@ final class Job extends Base implements JobContract
                     throw MaxAttemptsExceededException::forJob($this);
                 }
 
-                return tap($function($step), fn() => $this->beforeStoring($step->name));
+                return tap($function($step), fn() => $this->atStepBoundary($step->name));
             } catch (\Throwable $e) {
                 $this->transactions->rollBack(); // The transaction could lock the store.
                 report($e); // The worker will not see this exception.
@@ -309,10 +348,12 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Call this before Laravel takes the job for successful or suspended. fire() fails the job with the exception.
+     * Throws if the run must end in a failure because of undos. Call this before Laravel takes the job for successful
+     * or suspended. It may also suspend the job, to undo a step whose failure the job has caught.
      *
      * @internal
-     * @throws JobUndone|UndoFailed
+     * @throws JobUndone all undos have run
+     * @throws UndoFailed an undo could not be completed
      */
     public function checkUndos(): void
     {
@@ -322,6 +363,7 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** Suspends the job if it has undos to start and no outcome yet. Returns whether it did. */
     private function suspendToUndo(\Throwable $cause): bool
     {
         return !$this->settled && !$this->deferredOutcome && JobInternals::suspendToUndo($this->native, $cause);
@@ -346,7 +388,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Describes a child of a step in the form of Native::callAll().
+     * Converts a child job to an item for Native::callAll(). $job is a Laravel job or, for a handler outside Laravel,
+     * already such an item: [name, payload, 'queue' => …].
      *
      * @internal
      */
@@ -368,6 +411,9 @@ final class Job extends Base implements JobContract
     }
 
     /**
+     * Returns what the next job of the chain inherits: this job's tags, and its "origin", which identifies this job and
+     * its arguments. With these, deleting one person's jobs also finds the jobs that followed from them.
+     *
      * @internal
      * @return array<string, mixed> the argument of JobOptions::inheriting() for the next job of the chain
      */
@@ -392,6 +438,7 @@ final class Job extends Base implements JobContract
     public function hasStoredSteps(): bool
     {
         try {
+            // The list also has the signals that were sent to the job, which are not its own work.
             return collect($this->driver->native()->steps($this->native->id))->contains('kind', '!==', 'signal');
         } catch (NotFound) {
             return false; // A failed job without steps has been deleted when failed() is called.
@@ -448,6 +495,7 @@ final class Job extends Base implements JobContract
 
     public function release($delay = 0, ...$arguments)
     {
+        // A middleware such as RateLimited is releasing a half-finished job. That must not use up its attempts.
         if ($this->pipeline?->mayPostpone()) {
             $this->postpone($this->secondsUntil($delay));
 
@@ -469,6 +517,7 @@ final class Job extends Base implements JobContract
         $this->releaseWith(fn() => $this->settle(fn() => JobInternals::postpone($this->native, max(1, $seconds))));
     }
 
+    /** Marks the job as released for Laravel, and calls $release to store that: now, or after an open transaction. */
     private function releaseWith(\Closure $release, array $arguments = []): void
     {
         if ($this->isSuspended()) {
@@ -483,8 +532,9 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * When the job or its middleware calls this, the job gives up: if it has pending undos, it is suspended, and fails
-     * after the last one. The worker calls it before or after fire(), or with a timeout, and that undoes nothing.
+     * Fails the job. If the job itself or its middleware calls this, its pending undos run first: the job is suspended,
+     * and fails after the last one. If the worker calls it, because no tries are left or after a timeout, the job fails
+     * at once and nothing is undone.
      */
     public function fail($e = null, ...$arguments)
     {
@@ -500,13 +550,14 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in
-     * failed_jobs.
+     * Fails the job permanently. It starts no undos, unless the job turns out to be cancelled. Inside a transaction
+     * this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs.
      *
      * @internal
      */
     public function failWithoutUndo(mixed $e, array $arguments = []): void
     {
+        // A timeout in a step fails only that try of the step. See timedOut().
         if ($this->isSuspended() || ($this->inStep && $e instanceof TimeoutExceededException)) {
             return;
         }
@@ -523,24 +574,29 @@ final class Job extends Base implements JobContract
         // because isCancelled() may be a second behind.
         $info = rescue(fn() => $this->driver->native()->find($this->native->id));
         $this->cancelled = $e instanceof JobUndone ? $e->reason === 'cancelled' : (bool) $info?->cancel;
-        if ($this->cancelled && $this->settleIfReportedByOtherRun()) {
+        if ($this->cancelled && $this->settleCancelledWithoutReport()) {
             return;
         }
-        if ($info && $this->isAboutEarlierAttempts($this->failure) && !$this->previousAttempt) {
+        if ($info && $this->failsWithoutRunning($this->failure) && !$this->previousAttempt) {
             self::addLastError($this->failure, $info);
         }
         $this->reportFailure($e, $arguments);
     }
 
-    /** A cancelled job is reported after its undos, unless that was done when it first became dead. */
-    private function settleIfReportedByOtherRun(): bool
+    /**
+     * Makes sure that Laravel's failed() and JobFailed occur only once for a cancelled job. If that is the task of
+     * another run, this settles the job and returns true.
+     */
+    private function settleCancelledWithoutReport(): bool
     {
+        // The job was dead already, and ran again only for its undos. Its failure was reported when it died.
         if ($this->failure instanceof JobUndone && $this->failure->wasDead) {
             $this->markAsFailed();
             $this->delete();
 
             return true;
         }
+        // If undos are pending, the run that finishes them reports the failure.
         $this->suspended = $this->suspendToUndo($this->failure);
         if ($this->suspended) {
             $this->releaseInStore(0);
@@ -558,7 +614,7 @@ final class Job extends Base implements JobContract
         $failer = $this->container->make('queue.failer');
         $this->usesFailedJobTable = $failer instanceof FailedJobTable;
         if (!$this->fired && !$this->failed) {
-            $this->forgetEarlierFailure();
+            $this->deleteStaleFailedRow();
         }
         $masked = MaskedException::of($this->failure, $this->native);
         try {
@@ -579,12 +635,12 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Inside a transaction this takes effect with the commit, as with the database driver, or else when the job has
-     * returned.
+     * Settles the job as done or, because Laravel's fail() also calls this, as failed. Inside a transaction it takes
+     * effect with the commit, as with the database driver, or else when the job has returned.
      */
     public function delete(...$arguments)
     {
-        // For the pipeline, a middleware that deletes the job has skipped it.
+        // A middleware must not delete a half-finished job. ResumedJobPipeline postpones or fails the job instead.
         if ($this->isSuspended() || ($this->pipeline && !$this->failed)) {
             return;
         }
@@ -599,20 +655,26 @@ final class Job extends Base implements JobContract
                 }
             });
         } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
+            // The failed job stays in the store as a dead job.
             $this->settle(
                 fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.', undo: false),
                 $this->failure,
             );
         } elseif ($this->failure) {
+            // Only Laravel's failed-job driver keeps the job.
             $this->settle(fn() => $this->native->delete($this->failure), $this->failure);
         } elseif ($this->result !== null && !$this->inPool) {
+            // PoolWorker does not need this, because it returns the result to the extension.
             $this->settle($this->storeResult(...));
         } else {
             $this->settle($this->native->delete(...));
         }
     }
 
-    /** Releases and earlier attempts must not keep an undo from starting. An error in the run still uses a try. */
+    /**
+     * Returns 0 (unlimited) before a run for undos, so that Laravel does not refuse it as attempted too many times.
+     * Once the job has started, the normal limit applies to its errors.
+     */
     public function maxTries(...$arguments)
     {
         return !$this->fired && !$this->previousAttempt && $this->native->isUndoing()
@@ -620,21 +682,25 @@ final class Job extends Base implements JobContract
             : parent::maxTries(...$arguments);
     }
 
-    /** The deadline must not end a job that has pending undos or can compensate for a failed step. See stepTries(). */
+    /**
+     * Returns the deadline, or null if it has passed but the job may still have to clean up after its steps. Laravel
+     * would otherwise fail the job without running it. stepTries() applies the deadline to the steps instead.
+     */
     public function retryUntil(...$arguments)
     {
         $deadline = $this->deadline(...$arguments);
         $hasPassed = $deadline && $deadline < $this->currentTime();
 
-        return $hasPassed && $this->mayCompensate() ? null : $deadline;
+        return $hasPassed && $this->mayNeedCleanup() ? null : $deadline;
     }
 
     /** Whether the job has a step that has failed, may have been interrupted, or has a pending undo. */
-    private function mayCompensate(): bool
+    private function mayNeedCleanup(): bool
     {
         if (!self::hasSteps($this->payload()['data']['commandName'] ?? null)) {
             return false;
         }
+        // A stall is a delivery whose worker disappeared before it reported the job as running.
         if ($this->native->stalls + $this->native->crashes > 0) {
             return true;
         }
@@ -645,21 +711,25 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * A retried dead job or a rerun gets a new deadline when it first runs. The cache keeps it, because the payload has
-     * the old one. Undos have no deadline.
+     * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline.
+     *
+     * Normally it is the one in the payload. If an operator has retried the dead job, or pushed a copy of a job (a
+     * rerun), that one is stale. The first run then computes a new deadline, and the cache keeps it for later runs.
      */
     private function deadline(...$arguments): mixed
     {
         $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
         // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
         $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
-        $isRenewed = $deadline && ($deliveriesBeforeRetry || Payload::isRerun($this->native));
-        if (!$deadline || (!$isRenewed && $deadline >= $this->currentTime())) {
+        $isRetryOrRerun = $deadline && ($deliveriesBeforeRetry || Payload::isRerun($this->native));
+        if (!$deadline || (!$isRetryOrRerun && $deadline >= $this->currentTime())) {
             return $deadline;
         }
         $cache = $this->container->make('cache.store');
         $key = "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry";
-        if (!$isRenewed && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
+        // The counters miss one kind of retry: that of a job that was cancelled before its first delivery. Checking for
+        // it costs a query, so it is done only here, when the deadline has passed.
+        if (!$isRetryOrRerun && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
             return $deadline;
         }
 
@@ -672,7 +742,7 @@ final class Job extends Base implements JobContract
         return $newDeadline ?: null;
     }
 
-    /** The counters do not show the retry of a job that had never been delivered. */
+    /** Whether the job was cancelled before any worker had taken it. */
     private function wasCancelledWhileWaiting(): bool
     {
         $first = $this->driver->native()->find($this->native->id)->history[0] ?? null;
@@ -707,13 +777,16 @@ final class Job extends Base implements JobContract
         return $this->native->id;
     }
 
-    /** Laravel stores this as the payload of a failed job, and queue:retry passes it to Queue::pushRaw(). */
+    /**
+     * Returns Laravel's payload. For a failed job, Laravel stores it in failed_jobs, so it gets the additional fields
+     * that queue:retry needs to restore the job's arguments and to find its dead job.
+     */
     public function getRawBody(...$arguments): string
     {
-        if (!$this->failed || !$this->decoded) {
+        if (!$this->failed || !$this->decodedPayload) {
             return (string) Payload::envelopeOf($this->native);
         }
-        $fields = $this->decoded + [Payload::ARGUMENTS_FIELD => $this->native->payload['$arguments'] ?? []];
+        $fields = $this->decodedPayload + [Payload::ARGUMENTS_FIELD => $this->native->payload['$arguments'] ?? []];
         if ($this->needsDeadJob()) {
             $fields[self::DEAD_ID_FIELD] = $this->native->id;
             $fields[self::DEAD_QUEUE_FIELD] = $this->queue;
@@ -725,10 +798,13 @@ final class Job extends Base implements JobContract
     /** Decoded once, because Laravel reads it many times for each job. */
     public function payload(...$arguments)
     {
-        return $this->decoded ??= parent::payload(...$arguments);
+        return $this->decodedPayload ??= parent::payload(...$arguments);
     }
 
-    /** An application that binds its own CallQueuedHandler keeps it. */
+    /**
+     * Substitutes GuardedCallQueuedHandler for Laravel's handler. An application that binds its own CallQueuedHandler
+     * keeps it.
+     */
     protected function resolve($class, ...$arguments)
     {
         return $class === CallQueuedHandler::class && !$this->container->bound($class)
@@ -737,8 +813,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Asks the command again, as Laravel's queue:retry does. One without the method, such as a listener, gets its
-     * original period.
+     * Returns a new deadline from the job's retryUntil(), as Laravel's queue:retry does. A job without that method,
+     * such as a listener, gets as much time from now as it had from its dispatch.
      */
     private function renewDeadline(int $original): int
     {
@@ -760,7 +836,7 @@ final class Job extends Base implements JobContract
     {
         $this->fired = $this->running = true;
         try {
-            $this->forgetEarlierFailure();
+            $this->deleteStaleFailedRow();
             try {
                 $this->untilSuspended(fn() => parent::fire(...$arguments));
             } finally {
@@ -769,6 +845,7 @@ final class Job extends Base implements JobContract
                 }
             }
             $this->checkTransactions();
+            // A delete() inside a transaction may not have reached the store yet.
             if ($this->deleted) {
                 $this->delete();
             }
@@ -784,7 +861,11 @@ final class Job extends Base implements JobContract
         }
     }
 
-    private function beforeStoring(string $step): void
+    /**
+     * Runs before a step starts, and before its progress or result is stored. It throws if a transaction is open, and
+     * otherwise restarts the timeout.
+     */
+    private function atStepBoundary(string $step): void
     {
         if ($this->transactions->isOpen()) {
             throw new \LogicException(
@@ -800,16 +881,19 @@ final class Job extends Base implements JobContract
     {
         if (!$this->inPool && function_exists('pcntl_alarm') && is_callable(pcntl_signal_get_handler(SIGALRM))) {
             $remaining = pcntl_alarm(0);
-            $this->timeoutSeconds ??= $remaining
+            // The first call works out the job's timeout: what remains of Laravel's alarm, plus the time elapsed.
+            $this->jobTimeoutSeconds ??= $remaining
                 ? $remaining + (int) round((hrtime(true) - $this->reservedAtNs) / 1e9)
                 : 0;
-            pcntl_alarm((int) ceil($this->stepTimeout ?? $this->timeoutSeconds));
+            pcntl_alarm((int) ceil($this->stepTimeout ?? $this->jobTimeoutSeconds));
         }
     }
 
     /**
-     * With FailedJobTable, every failed job stays in the store for its history. With other drivers it stays if deleting
-     * it would discard its steps or its cancellation, or tell its parent that it has succeeded.
+     * Whether the failed job must stay in the store although a failed-job driver of Laravel records it too.
+     *
+     * With FailedJobTable, every job stays for its history. Otherwise it stays if deleting it would discard its steps
+     * or its cancellation or, for a child job (which has a flowId), tell its parent that it has succeeded.
      */
     private function needsDeadJob(): bool
     {
@@ -819,13 +903,12 @@ final class Job extends Base implements JobContract
             self::hasSteps($this->payload()['data']['commandName'] ?? null);
     }
 
-    /**
-     * A dead job that was retried in the dashboard still has its row in failed_jobs. A retry resets `deliveries`, but
-     * not `fence`.
-     */
-    private function forgetEarlierFailure(): void
+    /** Deletes the row that a dead job still has in failed_jobs if it was retried in the dashboard. */
+    private function deleteStaleFailedRow(): void
     {
-        $failer = $this->native->fence > $this->native->deliveries ? $this->container->make('queue.failer') : null;
+        // Both count the job's deliveries, but retrying a dead job resets only `deliveries`.
+        $wasRetried = $this->native->fence > $this->native->deliveries;
+        $failer = $wasRetried ? $this->container->make('queue.failer') : null;
         if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
             rescue(fn() => $failer->forgetRow((string) $this->uuid()));
         }
@@ -854,7 +937,10 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already.
+     * Settles the job as released, and records the attempt's exception if there is one.
+     *
+     * A cancelled job becomes dead instead. Its exception is left out, because PoolWorker would conclude from it that
+     * Laravel has already failed the job, and would not call failed().
      */
     private function releaseInStore(int|float $seconds): void
     {
@@ -867,8 +953,8 @@ final class Job extends Base implements JobContract
         return $this->running && $this->transactions->isOpen();
     }
 
-    /** Whether Laravel is failing the job without running it. */
-    private function isAboutEarlierAttempts(?\Throwable $error): bool
+    /** Whether Laravel has raised $error because of earlier attempts, without running the job this time. */
+    private function failsWithoutRunning(?\Throwable $error): bool
     {
         return $error instanceof TimeoutExceededException
             ? $this->previousAttempt
@@ -876,8 +962,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * If the last attempt ended its process, "attempted too many times" would not say why or where. The exception is
-     * changed in place, because Laravel goes on to throw and report it.
+     * If the last attempt ended its process, adds the cause and stack trace to Laravel's "attempted too many times".
+     * The exception is changed in place, because Laravel goes on to throw and report it.
      */
     private static function addLastError(\Throwable $e, JobInfo $info): void
     {
@@ -890,11 +976,15 @@ final class Job extends Base implements JobContract
         }
         $cause = $last['message'] ?? $last['outcome'];
         (new \ReflectionProperty($e, 'message'))->setValue($e, "{$e->getMessage()} Last error: $cause");
-        // After a lost lease, the stored error is that of an older attempt.
+        // A worker whose reservation (lease) expired has stored no error, so lastError is that of an older attempt.
         RecordedException::applyTrace($e, $last['outcome'] === 'lease_lost' ? null : $info->lastError);
     }
 
-    /** @param \Throwable|null $error the failure that $operation stores */
+    /**
+     * Calls $operation to store the job's outcome, unless another outcome is stored already or has been deferred.
+     *
+     * @param \Throwable|null $error the failure that $operation stores
+     */
     private function settle(\Closure $operation, ?\Throwable $error = null): void
     {
         if ($this->settled || $this->deferredOutcome) {
@@ -902,7 +992,7 @@ final class Job extends Base implements JobContract
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
-            if ($this->isAboutEarlierAttempts($error)) {
+            if ($this->failsWithoutRunning($error)) {
                 JobInternals::markNotAttempted($this->native);
             } elseif ($error instanceof TimeoutExceededException) {
                 JobInternals::markTimedOut($this->native);

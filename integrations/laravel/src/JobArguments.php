@@ -63,17 +63,25 @@ final class JobArguments
     /** @var array<class-string, class-string|false> the results of wrapperOf() */
     private static array $wrappers = [];
 
-    /** @var array<class-string, array{array<string, mixed>, bool}> the results of describe() */
+    /** @var array<class-string, array{array<string, mixed>, bool}> the results of inspectClass() */
     private static array $classes = [];
 
-    private static ?\Closure $convert = null;
+    /** toPlainValue() as a closure, which is created only once. */
+    private static ?\Closure $converter = null;
 
-    /** Whether the next member of a hidden job's chain is being dispatched, on any connection. */
+    /**
+     * True while GuardedCallQueuedHandler dispatches a job that follows an encrypted one in a chain. Queue then stores
+     * no arguments for it.
+     */
     public static bool $continuesHiddenChain = false;
 
+    /**
+     * Returns the job's arguments by name. The extension's Arguments::of() picks the values that are simple enough to
+     * show, and calls toPlainValue() for objects that it does not know.
+     */
     public static function of(object $job): array
     {
-        self::$convert ??= self::convert(...);
+        self::$converter ??= self::toPlainValue(...);
         $wrapper = self::$wrappers[$job::class] ??= self::wrapperOf($job);
         $values = match ($wrapper) {
             CallQueuedListener::class => self::ofListener($job),
@@ -85,7 +93,7 @@ final class JobArguments
             default => null,
         };
 
-        return $values === null ? self::ofObject($job) : Arguments::of($values, [], self::$convert);
+        return $values === null ? self::ofObject($job) : Arguments::of($values, [], self::$converter);
     }
 
     private static function wrapperOf(object $job): string|false
@@ -99,13 +107,13 @@ final class JobArguments
         if ($object instanceof ShouldBeEncrypted) {
             return [];
         }
-        [$ignored, $serializesItself] = self::$classes[$object::class] ??= self::describe($object);
-        // Laravel also serializes a clone, so __sleep() may change its object.
+        [$ignored, $serializesItself] = self::$classes[$object::class] ??= self::inspectClass($object);
+        // Arguments::of() will call __sleep() or __serialize(), which may change the object. Like Laravel, use a clone.
         if ($serializesItself && (new \ReflectionObject($object))->isCloneable()) {
             $object = clone $object;
         }
 
-        return Arguments::of($object, $ignored, self::$convert, $serializesItself);
+        return Arguments::of($object, $ignored, self::$converter, $serializesItself);
     }
 
     /** A listener receives an event object, the model of an Eloquent event, or the values of a named event. */
@@ -115,7 +123,8 @@ final class JobArguments
         foreach ($job->class === InvokeQueuedClosure::class ? $job->data['arguments'] : $job->data as $key => $value) {
             $values += match (true) {
                 $value instanceof Model => [lcfirst(class_basename($value)) => $value],
-                is_object($value) => Arguments::of([$key => $value], [], self::$convert) ?: self::ofObject($value),
+                // An object such as a date or an enum is one argument. Any other contributes its properties.
+                is_object($value) => Arguments::of([$key => $value], [], self::$converter) ?: self::ofObject($value),
                 default => [$key => $value],
             };
         }
@@ -123,7 +132,7 @@ final class JobArguments
         return $values;
     }
 
-    /** Laravel queues a job for each notifiable. */
+    /** Returns the recipient and the notification's properties. Laravel queues a separate job for each recipient. */
     private static function ofNotification(SendQueuedNotifications $job): array
     {
         $notifiable = $job->notifiables->first();
@@ -153,7 +162,7 @@ final class JobArguments
         return array_filter($recipients);
     }
 
-    /** The job holds the arguments of Artisan::queue(). An option loses its dashes. */
+    /** Returns the parameters that were passed to Artisan::queue(), with "force" for "--force". */
     private static function parametersOf(QueuedCommand $job): array
     {
         // The protected property `data` is [command, parameters].
@@ -171,8 +180,11 @@ final class JobArguments
         return (new \ReflectionFunction($closure))->getClosureUsedVariables();
     }
 
-    /** getKey() would run accessors, and throws for a strict model that was selected without its key. */
-    private static function convert(object $value): mixed
+    /**
+     * Returns the key of a model, the items of a collection, or null to omit the object. It avoids getKey(), which
+     * would run accessors, and throws for a strict model that was selected without its key.
+     */
+    private static function toPlainValue(object $value): mixed
     {
         if ($value instanceof Model) {
             $key = $value->getKeyName();
@@ -184,10 +196,12 @@ final class JobArguments
     }
 
     /**
-     * @return array{array<string, mixed>, bool} the properties that are not arguments, by name, and whether the class
-     *     has its own code for serializing. That of SerializesModels is too slow to run twice.
+     * Returns the names of the properties to omit, as keys, and whether the class has its own serialization method,
+     * which then selects the properties. That of SerializesModels does not count, because it is too slow to run twice.
+     *
+     * @return array{array<string, mixed>, bool}
      */
-    private static function describe(object $object): array
+    private static function inspectClass(object $object): array
     {
         $ignored = self::OPTIONS;
         $serializesModels =

@@ -57,7 +57,8 @@ final class JobLog
             return;
         }
 
-        // By listing the default channel, the application also asks for the records that a handler might redact.
+        // Records that pass through a buffering or custom handler are normally not copied, because it might redact
+        // them. An application allows that for the default channel by listing it in `job_log_channels`.
         $isDefault = $name === config('logging.default');
         $isListed = in_array($name, (array) config('jobqueue.job_log_channels'), true);
         JobLogHandler::addTo($logger, $this->jobOf(...), copiesForwarded: $isDefault && $isListed);

@@ -34,7 +34,10 @@ use JobQueue\Laravel\Attributes\Unique;
  */
 final class JobOptions
 {
-    /** The field of Laravel's payload with what the job after this job's batch inherits, if that is in a chain. */
+    /**
+     * A field of Laravel's payload, for a chain such as [A, a batch, B]. The batch's last job dispatches B, so each of
+     * its jobs carries in this field what B inherits from A.
+     */
     public const CHAIN_FIELD = 'jobqueueChain';
 
     private const MAX_TAGS = 16;
@@ -49,8 +52,8 @@ final class JobOptions
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
 
-    /** @var list<mixed> the arguments of the subject's methods: a listener's event */
-    private readonly array $arguments;
+    /** @var list<mixed> what is passed to methods such as tags(): the event for a listener, and otherwise nothing */
+    private readonly array $methodArguments;
 
     /** @var array<string, mixed> $inheritance if it applies to this job */
     private readonly array $inherited;
@@ -64,14 +67,14 @@ final class JobOptions
             $job instanceof BroadcastEvent => $job->event,
             default => $job,
         };
-        $this->arguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
+        $this->methodArguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
         $batchId = self::$inheritance['batchId'] ?? null;
         $this->inherited = $batchId === null || $batchId === ($job->batchId ?? null) ? self::$inheritance : [];
     }
 
     /**
-     * The fields to add to Laravel's payload, in which they survive a row in failed_jobs. Horizon also stores tags as
-     * `tags`.
+     * Returns the options as fields to add to Laravel's payload. Being there, they also apply when the job is retried
+     * from failed_jobs. The field `tags` is the same as Horizon's.
      *
      * @return array{tags?: list<string>, jobqueue?: array<string, mixed>} `jobqueue` holds arguments of
      *     JobQueue\Queue::push()
@@ -111,7 +114,12 @@ final class JobOptions
         }
     }
 
-    /** @return array<string, string> see "Reserved context entries" in doc/reference/payload.md */
+    /**
+     * Returns the metadata that `jobqueue forget` needs. "$eraser" tells it that Laravel must examine the job, because
+     * it has a chain, batch or lock. "$container" marks a job that only dispatches the jobs inside it.
+     *
+     * @return array<string, string> see "Reserved context entries" in doc/reference/payload.md
+     */
     private function context(): array
     {
         $job = $this->job;
@@ -136,7 +144,10 @@ final class JobOptions
         return $priority;
     }
 
-    /** A job for which a batch, the rest of a chain or a chain's catch() waits is never dropped or replaced. */
+    /**
+     * Returns the push options for the attribute Debounce or Unique. They do not apply if a batch, the rest of a chain
+     * or a chain's catch() depends on the job, because dropping it would lose those too.
+     */
     private function deduplication(string $group): array
     {
         if (!empty($this->job->batchId) || !empty($this->job->chained) || !empty($this->job->chainCatchCallbacks)) {
@@ -159,13 +170,13 @@ final class JobOptions
     }
 
     /**
-     * Laravel queues a job for each recipient and channel, and these are not duplicates of each other. Ids repeat among
-     * tenants.
+     * Returns the key that duplicates of this job share. It includes the recipient and channel, because Laravel queues
+     * a separate job for each, and the tenant, because tenants can have the same uniqueId().
      */
     private function uniqueKey(string $group): string
     {
         $job = $this->job;
-        $target = match (true) {
+        $recipient = match (true) {
             $job instanceof CallQueuedListener => $job->method,
             $job instanceof SendQueuedMailable => [
                 $job->mailable->to ?? null,
@@ -184,7 +195,7 @@ final class JobOptions
             serialize([
                 $this->subject::class,
                 self::text($this->declared('uniqueId')),
-                $target,
+                $recipient,
                 $group,
                 $this->store->tenant(),
             ]),
@@ -200,7 +211,9 @@ final class JobOptions
         };
     }
 
-    /** Reads the tag, which is there even if the command is encrypted. */
+    /**
+     * Returns the id of the job's batch, if any. It is in the first tag, which is readable even in an encrypted job.
+     */
     public static function batchIdOf(string $payload): ?string
     {
         return self::batchIdIn(json_decode($payload, true)['tags'][0] ?? '');
@@ -211,11 +224,16 @@ final class JobOptions
         return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
     }
 
-    /** @return list<string> the batch, and the result of tags() or else the models, such as a notifiable */
+    /**
+     * Returns the job's tags: "batch:ID" if it is in a batch, those from the application's tags() methods, and the
+     * inherited ones. If the application declares none, each of the job's models becomes a tag, as in Horizon.
+     *
+     * @return list<string>
+     */
     private function tags(): array
     {
-        $events = array_filter($this->arguments, is_object(...));
-        $tags = $this->declaredTags($this->subject, $this->arguments);
+        $events = array_filter($this->methodArguments, is_object(...));
+        $tags = $this->declaredTags($this->subject, $this->methodArguments);
         foreach ($events as $event) {
             if (!($event instanceof Model)) {
                 array_push($tags, ...$this->declaredTags($event, []));
@@ -233,7 +251,10 @@ final class JobOptions
         return $this->inherited ? $this->withInheritedTags($own) : $own;
     }
 
-    /** A job for User:43 does not inherit User:42, and no job inherits the tag of a batch. */
+    /**
+     * Adds the inherited tags, except for that of a batch and those of a kind that the job has itself. For example, a
+     * job with User:43 does not inherit User:42.
+     */
     private function withInheritedTags(array $own): array
     {
         $kindOf = self::kindOf(...);
@@ -243,6 +264,7 @@ final class JobOptions
         return self::storableTags([...$own, ...array_filter($this->inherited['tags'], $isInherited)]);
     }
 
+    /** Returns "User" for the tag "User:42", and "" for a tag without a colon. */
     private static function kindOf(string $tag): string
     {
         return substr($tag, 0, (int) strrpos($tag, ':'));
@@ -251,13 +273,13 @@ final class JobOptions
     private function declaredTags(object $object, array $arguments): array
     {
         try {
-            return $this->hasMethod($object, 'tags', $arguments)
+            return $this->canCall($object, 'tags', $arguments)
                 ? array_values(collect($object->tags(...$arguments))->all())
                 : [];
         } catch (JobTimeout | JobStop $e) {
-            throw $e;
+            throw $e; // The worker is interrupting the job that makes this dispatch.
         } catch (\Throwable) {
-            return []; // Laravel's own drivers never call this method.
+            return []; // A broken tags() must not fail a dispatch that works with Laravel's own drivers.
         }
     }
 
@@ -314,8 +336,11 @@ final class JobOptions
         return $storable;
     }
 
-    /** The application may have a method of this name for another purpose. */
-    private function hasMethod(object $object, string $name, array $arguments): bool
+    /**
+     * Whether the method is public and needs no more than these arguments. The application may have a method of this
+     * name for another purpose.
+     */
+    private function canCall(object $object, string $name, array $arguments): bool
     {
         if (!method_exists($object, $name)) {
             return false;
@@ -329,7 +354,7 @@ final class JobOptions
     private function declared(string $name): mixed
     {
         return $this->subject->$name ??
-            (method_exists($this->subject, $name) ? $this->subject->$name(...$this->arguments) : null);
+            (method_exists($this->subject, $name) ? $this->subject->$name(...$this->methodArguments) : null);
     }
 
     /**

@@ -25,23 +25,23 @@ final class OverlapLocks
     private const DEFAULT_SECONDS = 86400;
 
     /** @var array<string, int> how long to record the owner, by lock key. It must not outlast the lock. */
-    private array $seconds = [];
+    private array $secondsByLock = [];
 
     public function __construct(object $command, private readonly string $jobId)
     {
         $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
         foreach (array_merge($declared, $command->middleware ?? []) as $middleware) {
             if ($middleware instanceof WithoutOverlapping) {
-                $this->seconds[$middleware->getLockKey($command)] =
+                $this->secondsByLock[$middleware->getLockKey($command)] =
                     ($middleware->expiresAfter ?: self::DEFAULT_SECONDS) - 1;
             }
         }
     }
 
-    /** Call this before the middleware. */
+    /** Releases the locks that a killed run of this job has left. Call this before the middleware. */
     public function releaseAbandoned(): void
     {
-        foreach (array_keys($this->seconds) as $key) {
+        foreach (array_keys($this->secondsByLock) as $key) {
             if (Cache::get(self::PREFIX . $key) === $this->jobId) {
                 Cache::forget(self::PREFIX . $key);
                 Cache::lock($key)->forceRelease();
@@ -49,16 +49,16 @@ final class OverlapLocks
         }
     }
 
-    /** Call this inside the middleware. */
+    /** Calls $handle, with this job recorded as the owner. Call this when the middleware has taken the locks. */
     public function whileHeld(\Closure $handle): mixed
     {
-        foreach ($this->seconds as $key => $seconds) {
+        foreach ($this->secondsByLock as $key => $seconds) {
             Cache::put(self::PREFIX . $key, $this->jobId, $seconds);
         }
         try {
             return $handle();
         } finally {
-            foreach (array_keys($this->seconds) as $key) {
+            foreach (array_keys($this->secondsByLock) as $key) {
                 Cache::forget(self::PREFIX . $key);
             }
         }

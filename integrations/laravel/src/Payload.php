@@ -24,13 +24,13 @@ use JobQueue\JobInfo;
 final class Payload
 {
     /**
-     * The field of Laravel's payload that gets the arguments when the job fails, so that they survive a row in
-     * failed_jobs. It is false from the start if the whole job is hidden.
+     * A field of the envelope with two uses. For a hidden job, it is false. For any other job, it is added when the job
+     * fails and holds the named arguments, so that a retry from failed_jobs can restore them.
      */
     public const ARGUMENTS_FIELD = 'jobqueueArguments';
 
-    /** @var array<string, bool> whether the objects of each class must be hidden */
-    private static array $hiddenClasses = [];
+    /** @var array<string, bool> the results of isConfidentialClass() */
+    private static array $confidentialClasses = [];
 
     /**
      * @param mixed $fields the decoded envelope
@@ -49,8 +49,8 @@ final class Payload
         $message = ['payload' => ['$arguments' => (object) $arguments, 'envelope' => $envelope]];
         if (
             $isHidden ||
-            (!empty($fields['illuminate:log:context']['hidden']) && self::hasHiddenContext($fields)) ||
-            (isset($fields['data']['commandName']) && self::hasHiddenObject($fields['data']['command']))
+            (!empty($fields['illuminate:log:context']['hidden']) && self::hasConfidentialContext($fields)) ||
+            (isset($fields['data']['commandName']) && self::hasConfidentialObject($fields['data']['command']))
         ) {
             $message['sensitive'] = ['envelope'];
         }
@@ -64,7 +64,7 @@ final class Payload
         return ($fields[self::ARGUMENTS_FIELD] ?? null) === false || Job::isEncrypted($fields);
     }
 
-    /** Returns null for a job that Laravel did not push. */
+    /** Returns Laravel's own payload, or null for a job that Laravel did not push. */
     public static function envelopeOf(Native|JobInfo|null $job): ?string
     {
         $envelope = is_array($job?->payload) ? $job->payload['envelope'] ?? null : null;
@@ -84,27 +84,30 @@ final class Payload
         return $envelope;
     }
 
-    /** Whether the job has the payload of an earlier job, which it repeats. */
+    /** Whether the job is a copy of an earlier one that an operator has asked to run again. */
     public static function isRerun(Native|JobInfo $job): bool
     {
         return isset($job->context['$rerun_of']);
     }
 
-    /** Laravel's own entries, such as the key of a unique lock, are not secrets. */
-    private static function hasHiddenContext(array $fields): bool
+    /**
+     * Whether the application has used Context::addHidden(). Laravel's own entries, such as the key of a unique lock,
+     * are not secrets.
+     */
+    private static function hasConfidentialContext(array $fields): bool
     {
         return (bool) preg_grep('/^(?!laravel_)/', array_keys($fields['illuminate:log:context']['hidden']));
     }
 
     /**
-     * Searches the serialized job, because it has the rest of its chain only in that form. Laravel does not encrypt a
-     * member of a chain before its turn.
+     * Whether the serialized job contains an object that is confidential or asks for encryption. This covers the later
+     * jobs of its chain, which exist only as serialized text, and which Laravel does not encrypt before their turn.
      */
-    private static function hasHiddenObject(string $command): bool
+    private static function hasConfidentialObject(string $command): bool
     {
         preg_match_all('/O:\d+:"\K[^"]+/', $command, $matches);
         foreach ($matches[0] as $class) {
-            if (self::$hiddenClasses[$class] ?? self::isHiddenClass($class)) {
+            if (self::$confidentialClasses[$class] ?? self::isConfidentialClass($class)) {
                 return true;
             }
         }
@@ -112,14 +115,17 @@ final class Payload
         return str_contains($command, 'shouldBeEncrypted";b:1;');
     }
 
-    /** $class may also be a part of a string that only looks serialized. */
-    private static function isHiddenClass(string $class): bool
+    /**
+     * Whether the class asks for encryption, or its constructor has a #[\SensitiveParameter]. $class may be no class at
+     * all, if it was found in a string that only looks serialized.
+     */
+    private static function isConfidentialClass(string $class): bool
     {
         if (!rescue(static fn() => class_exists($class), report: false)) {
             return false;
         }
 
-        return self::$hiddenClasses[$class] =
+        return self::$confidentialClasses[$class] =
             Arguments::isSensitiveClass($class) ||
             is_subclass_of($class, ShouldBeEncrypted::class) ||
             !empty(get_class_vars($class)['shouldBeEncrypted']);

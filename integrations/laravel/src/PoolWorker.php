@@ -30,8 +30,11 @@ use JobQueue\Worker as NativeWorker;
  * Laravel's worker, driven by the extension's process pool (JobQueue\Worker) instead of by daemon().
  *
  * The process that calls runPool() becomes the master. It forks and supervises the children, which run the jobs.
- * Each child has its own copy of this object and runs the inherited steps of daemon() from the pool's callbacks.
+ * Each child has its own copy of this object and runs the parts of daemon()'s loop from the pool's callbacks.
  * Laravel alone decides whether a job is retried or failed; the pool only delivers jobs and counts attempts.
+ *
+ * The master fetches the jobs from the store, the database that holds them. A child goes through startChild(), then
+ * prepareForJob() and handleJob() for each job, and finally stopChild().
  *
  * It has dynamic properties because only Laravel 13 declares jobsProcessed and lastJobProcessedAt.
  *
@@ -44,8 +47,8 @@ final class PoolWorker extends Worker
     private const CRASH_BACKOFF = [0, 1, 5, 15, 60];
 
     /**
-     * How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). With the age of
-     * the ControlFlags, this gives the 60 ms that doc/frameworks/laravel.md allows.
+     * How long the checks of prepareForJob() stay valid while a child waits for a job: 30 ms. ControlFlags caches
+     * Laravel's flags for another 30 ms, so a pause or restart applies within the documented 60 ms.
      */
     private const PREPARED_FOR_NS = 30_000_000;
 
@@ -58,9 +61,16 @@ final class PoolWorker extends Worker
     private mixed $lastRestart = null;
     private int $startedAtNs;
     private bool $childStarted = false;
+
+    /** The hrtime() until which prepareForJob() may skip its checks. 0 makes it repeat them. */
     private int $preparedUntilNs = 0;
+
     private bool $restartRequested = false;
+
+    /** Whether no job has arrived since prepareForJob() last asked for one, so that WorkerIdle is due. */
     private bool $awaitingJob = false;
+
+    /** The job that this child is running. While it is null, kill() does nothing. */
     private ?Job $runningJob = null;
 
     /** @var array{int, ?string}|null the exit status and WorkerStopReason value, once this child is to be replaced */
@@ -145,7 +155,10 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** A cancellation is no error. Cancelling a flood would otherwise flood the error tracker. */
+    /**
+     * Processes a job, but does not rethrow the error of a cancelled one. Cancelling thousands of jobs would otherwise
+     * send as many reports to the error tracker.
+     */
     public function process($connectionName, $job, WorkerOptions $options, ...$arguments)
     {
         try {
@@ -158,9 +171,9 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Laravel calls this right after JobProcessing, in which packages restore a job's tenant and context. Failures that
-     * happened outside the job's process are reported here, so that they have the same events as a job that has used up
-     * its tries.
+     * Also reports the failures that Laravel could not see when they happened: a job that jobqueue itself has failed
+     * (DeadJob), and a timeout that killed its process. Laravel calls this method right after JobProcessing, so
+     * packages have restored the job's tenant and context, and the events are those of a job without tries left.
      */
     protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
     {
@@ -186,7 +199,8 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Called by Laravel 12. The store decides. Laravel's flag only makes a child notice a pause before the master does.
+     * Called by Laravel 12. A queue counts as paused only if the store confirms Laravel's flag, because `jobqueue
+     * resume` cannot clear that flag. The master obeys the store, but the flag lets a child notice a pause sooner.
      */
     protected function queuePaused($connectionName, $queue, ...$arguments)
     {
@@ -197,7 +211,7 @@ final class PoolWorker extends Worker
         );
     }
 
-    /** Called by Laravel 13. */
+    /** The equivalent of queuePaused() in Laravel 13. */
     protected function getPausedQueues($connectionName, $queues, ...$arguments)
     {
         return $this->flags->remember(
@@ -211,6 +225,7 @@ final class PoolWorker extends Worker
         );
     }
 
+    /** Returns the options of JobQueue\Worker: $poolOptions, the connection's settings, and queue:work's options. */
     private function nativeOptions(array $poolOptions): array
     {
         $options = $this->workerOptions;
@@ -233,7 +248,8 @@ final class PoolWorker extends Worker
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,
                     ),
-                    // For the jobs that have no tries of their own.
+                    // The start of the last attempt is stored in advance, so that it cannot run twice if the whole
+                    // worker is killed. A job with its own tries overrides this number.
                     'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
                     'recycleJobs' => max((int) $options->maxJobs, 0),
                     'recycleTime' => max((float) $options->maxTime, 0),
@@ -251,8 +267,8 @@ final class PoolWorker extends Worker
     private function startChild(): void
     {
         $this->app->make(TransactionGuard::class)->workerStarted();
-        // Reading the cache in the master would open a connection and so prevent preloading. A queue:restart that comes
-        // before this child has started reaches the master through the store (Queue::restartPools()).
+        // Each child reads this itself, because the master could not fork the booted application once it had connected
+        // to the cache. An earlier queue:restart reaches the master through the store (Queue::restartPools()).
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
@@ -263,19 +279,20 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs the steps of daemon() that come between two jobs, and returns whether this child may start a job. It also
-     * runs when the child becomes idle, so that Looping listeners clean up right after a job.
+     * Does what daemon() does between two jobs, and returns whether this child may start a job. It exits the process if
+     * the child has to stop. It also runs when the child becomes idle, so that Looping listeners clean up right after a
+     * job.
      */
     private function prepareForJob(): bool
     {
         $this->stopCause ??= $this->findStopCause();
         if ($this->stopCause) {
-            // The replacement could take a job before stopChild() runs.
-            rescue($this->passOnRestart(...), report: false);
+            // stopChild() checks for queue:restart too, but by then a new child could have taken a job with old code.
+            rescue($this->restartPoolIfFlagged(...), report: false);
 
             exit(); // In a listener this makes the pool replace the child, unless the pool is stopping.
         }
-        if ($this->passOnRestart()) {
+        if ($this->restartPoolIfFlagged()) {
             return false;
         }
         if (hrtime(true) < $this->preparedUntilNs) {
@@ -288,7 +305,8 @@ final class PoolWorker extends Worker
         if ($this->resetScope) {
             ($this->resetScope)();
         }
-        $this->readPauseFlags();
+        $this->prefetchPauseFlags();
+        // This fetches nothing. It raises Laravel's events, and the probe notes whether any queue is not paused.
         $probe = new PopProbe($this->connectionName);
         $this->getNextJob($probe, $this->queueNames);
         $this->awaitingJob = true;
@@ -297,8 +315,11 @@ final class PoolWorker extends Worker
         return $probe->popped;
     }
 
-    /** Reads the flags ahead of getNextJob(), which would report every failure of the cache and sleep. */
-    private function readPauseFlags(): void
+    /**
+     * Loads the pause flags into $this->flags, so that an outage of the cache throws here. getNextJob() would catch the
+     * exception, report it every time and sleep.
+     */
+    private function prefetchPauseFlags(): void
     {
         $queues = explode(',', $this->queueNames);
         if (method_exists(parent::class, 'getPausedQueues')) {
@@ -313,7 +334,7 @@ final class PoolWorker extends Worker
     /**
      * Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did.
      */
-    private function passOnRestart(): bool
+    private function restartPoolIfFlagged(): bool
     {
         if ($this->restartRequested || !$this->queueShouldRestart($this->lastRestart)) {
             return false;
@@ -332,7 +353,7 @@ final class PoolWorker extends Worker
         $this->awaitingJob = false;
     }
 
-    /** Returns the job's result. */
+    /** Runs one job through Laravel's worker. Returns its result, for a parent job that waits for it. */
     private function handleJob(NativeJob $native): mixed
     {
         JobInternals::onInterrupt($native, $this->interruptJob(...));
@@ -350,14 +371,18 @@ final class PoolWorker extends Worker
         } finally {
             $this->runningJob = null;
             $this->lastJobProcessedAt = hrtime(true) / 1e9;
-            $job->abandon();
+            $job->abandon(); // Releases the job, unless it has been deleted, released or failed.
         }
 
         return $job->result;
     }
 
     /**
-     * Kills this process without unwinding, so that no catch block, finally block or destructor commits partial work.
+     * The extension calls this when the running job times out, or is cancelled or shut down by force. After a timeout,
+     * Laravel's timeout handler runs first. The process is then killed without unwinding, so that no catch block,
+     * finally block or destructor commits partial work.
+     *
+     * @param array{location: string, trace: string} $place where the job was interrupted
      */
     private function interruptJob(bool $timedOut, array $place): void
     {
@@ -370,6 +395,7 @@ final class PoolWorker extends Worker
                 $this->runTimeoutHandler($this->runningJob);
             }
         } catch (\Throwable $e) {
+            // The application has asked Laravel to throw timeouts into the job instead of killing the process.
             if ($e instanceof TimeoutExceededException && !(static::$killOnTimeout ?? true)) {
                 throw $e;
             }
@@ -412,14 +438,14 @@ final class PoolWorker extends Worker
             return;
         }
 
-        // A job that a step suspends adds no history entry, so later deliveries see the same timeout. The marker
-        // prevents a second report. It contains the time, because retrying a dead job resets its counters.
+        // A run that ends in a wait (see HasSteps) adds no history entry, so later deliveries see the same timeout. The
+        // marker prevents a second report. It has the time instead of the attempt's number, which queue:retry resets.
         $marker = "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}";
         if (!$this->cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS)) {
             return;
         }
         $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
-        $this->runningJob = null;
+        $this->runningJob = null; // Keeps the handler's call of kill() from ending this process.
         $job->previousAttempt = true;
         rescue(fn() => $this->runTimeoutHandler($job));
         $this->runningJob = $job;
@@ -465,13 +491,17 @@ final class PoolWorker extends Worker
         );
     }
 
-    /** @return array{int, ?string}|null */
+    /**
+     * Returns a value for $stopCause if this child has to stop, and otherwise null.
+     *
+     * @return array{int, ?string}|null
+     */
     private function findStopCause(): ?array
     {
         $options = $this->workerOptions;
 
         return match (true) {
-            !$this->childStarted => [self::EXIT_ERROR, null],
+            !$this->childStarted => [self::EXIT_ERROR, null], // startChild() has thrown.
             $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
             $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
             $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory) => [
@@ -504,7 +534,7 @@ final class PoolWorker extends Worker
         $this->raiseIdleEvent();
         if ($this->childStarted) {
             // The child that replaces this one would not notice the flag.
-            rescue($this->passOnRestart(...), report: false);
+            rescue($this->restartPoolIfFlagged(...), report: false);
         }
         [$status, $reason] =
             $this->stopCause ?? ($this->findStopCause() ?? [self::EXIT_SUCCESS, $this->poolStopReason()]);
@@ -516,13 +546,13 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs a step between jobs. If it throws, for example during an outage of the cache, the pool backs off and
-     * repeats it.
+     * Calls code that runs outside any job, and rolls back the transactions that it leaves open. If it throws, for
+     * example during an outage of the cache, the pool backs off and repeats it.
      */
-    private function betweenJobs(\Closure $step): mixed
+    private function betweenJobs(\Closure $callback): mixed
     {
         try {
-            return $step();
+            return $callback();
         } catch (\Throwable $e) {
             if (WorkerInternals::backOff($this->pool, $e)) {
                 rescue(fn() => $this->exceptions->report($e), report: false);

@@ -36,10 +36,12 @@ use JobQueue\State;
  *
  * 1. createObjectPayload() adds the job's options to Laravel's payload.
  * 2. message() turns that payload into the arguments of the extension's push(). Payload describes the stored form.
- * 3. defer() waits for the commit, if the store belongs to a database whose transaction it cannot join.
+ * 3. deferIfNeeded() waits for the commit, if the store belongs to a database whose transaction it cannot join.
  * 4. send() pushes, through the application's own connection if the store is in that database.
  *
- * A job that has failed permanently and is still in the store is called dead.
+ * A job that has failed permanently and is still in the store is called dead. A job's named arguments are plain copies
+ * of its properties, for the dashboard and for filters. A job with steps (see HasSteps) stores its progress, and can
+ * wait for child jobs and for signals, which are messages sent to it.
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
@@ -49,6 +51,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
     public const PREFIX = 'laravel:';
 
+    /** Marks the concurrency and rate limits that come from the configuration, and not from an operator. */
     private const LIMIT_NOTE = "from Laravel's configuration";
 
     /** The longest timeout that the store accepts: one year. */
@@ -57,8 +60,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest delay that the store accepts: ten years. */
     private const MAX_DELAY_SECONDS = 315_619_200;
 
-    /** The highest value of the option record_starts_from. */
-    private const MAX_RUNS = 1_000_000;
+    /** The highest result of finalAttempt() that the extension accepts. */
+    private const MAX_FINAL_ATTEMPT = 1_000_000;
 
     /** The tries of a job with steps that sets none. With Laravel's default of one, a crash would fail it. */
     private const STEP_TRIES = 3;
@@ -75,10 +78,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @internal The id of the job whose failed() and JobFailed listeners are running. */
     public ?string $failingId = null;
 
-    /** @var array<string, bool> whether each job with steps that an open transaction has dispatched is encrypted */
-    private array $uncommitted = [];
+    /**
+     * Has an entry for each job with steps whose dispatch has not committed yet. signal() cannot read those jobs.
+     *
+     * @var array<string, bool> whether the job is encrypted, by id
+     */
+    private array $uncommittedIsEncrypted = [];
 
-    /** The named arguments of the last createPayload(). Passing them in its JSON would make a push 2% slower. */
+    /**
+     * A second result of createPayload(): the job's named arguments. Read it right after that call. Passing them in the
+     * payload's JSON would make a push 2% slower.
+     */
     private array $lastArguments = [];
 
     /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
@@ -86,7 +96,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
+
+    /** Laravel's time at the last call of followTestTime(). */
     private ?float $lastSeenTime = null;
+
+    /** Whether a test had set that time. */
     private bool $hadTestTime = false;
 
     /**
@@ -161,10 +175,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public static function finalAttempt(mixed $tries): int
     {
-        return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_RUNS) : 1;
+        return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_FINAL_ATTEMPT) : 1;
     }
 
-    /** The extension's connection to the store. A test that resets the store's database gets one in memory instead. */
+    /**
+     * Returns the extension's connection to the store. In a test that rolls back or empties the store's database, this
+     * first switches to a store in memory. It also keeps the clock of such a store in step with travel().
+     */
     public function native(): Native
     {
         if (
@@ -183,7 +200,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $this->native;
     }
 
-    /** @internal Equal for connections that have the same DSN, prefix and schema. */
+    /**
+     * Returns a hash that identifies the store. It is equal for connections with the same DSN, prefix and schema.
+     *
+     * @internal
+     */
     public function location(): string
     {
         $namespace = Arr::only($this->settings['options'] ?? [], ['prefix', 'schema']);
@@ -210,7 +231,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $payload,
             $queue,
             null,
-            fn($payload, $queue) => $this->store($this->message($payload, $queue, delay: 0, named: $named)),
+            fn($payload, $queue) => $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named)),
         );
     }
 
@@ -225,14 +246,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Pushes the payload of a failed job, and returns the job's id. It does not replace the newer payload of a
-     * debounced job. A job that the store has kept is retried there instead.
+     * Retries a failed job, given its payload from failed_jobs, and returns its id. If the store still has the job,
+     * that one is requeued. Otherwise the payload is pushed as a new job, which never replaces a newer debounced one.
      *
      * @internal
-     * @param (\Closure(): bool)|null $hasRecord whether the failed job is still recorded. A kept job that is gone
-     *     together with its record may have been retried by someone else, so the result is then null.
+     * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
+     * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
+     * @return string|null null if both the dead job and its row are gone, so someone else may have retried it
      * @throws DuplicateJob a queued job has the same unique key
-     * @throws \ValueError the kept job is running or has been cancelled, or the store refuses to retry it
+     * @throws \ValueError the stored job is running or has been cancelled, or the store refuses to retry it
      */
     public function retryPayload(
         string $payload,
@@ -242,10 +264,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     ): ?string {
         $fields = json_decode($payload, true);
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
-        // A failure listener gets a copy, because its job may not be dead yet.
+        // If the job's own failed() or a JobFailed listener retries it, it may not be dead yet, so a copy is pushed. A
+        // job with steps is not copied, because it would lose its progress.
         if ($id && ($id !== $this->failingId || Job::hasSteps($fields['data']['commandName'] ?? null))) {
             $info = $this->native()->find($id);
-            if ($info && $this->retryKept($info, $fields, $this->getQueue($queue))) {
+            if ($info && $this->retryOrDeleteStored($info, $fields, $this->getQueue($queue))) {
                 return $id;
             }
             if ($hasRecord && !$hasRecord()) {
@@ -254,11 +277,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
         $message = Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
-        return $this->store(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
+        return $this->pushMessage(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
     }
 
-    /** Returns false if it has deleted the job instead, because the caller has changed its queue or data. */
-    private function retryKept(JobInfo $info, array $fields, string $queue): bool
+    /**
+     * Requeues a job that the store still has, and returns true. If the caller has changed its queue or data, this
+     * deletes the dead job instead and returns false, so that the caller pushes the changed payload.
+     */
+    private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
     {
         $id = $info->id;
         if ($info->reason === 'cancelled') {
@@ -270,6 +296,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $data = json_decode(Payload::envelopeOf($info) ?? '', true)['data'] ?? null;
         $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $info->queue;
         $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $data;
+        // A new job would lose the link to a waiting parent (flowId) and the stored steps.
         if ($isChanged && $info->flowId === null && !Job::hasSteps($data['commandName'] ?? null)) {
             return !$this->forgetDead($id);
         }
@@ -288,7 +315,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $payload,
             $queue,
             $delay,
-            fn($payload, $queue, $delay) => $this->store(
+            fn($payload, $queue, $delay) => $this->pushMessage(
                 $this->message($payload, $queue, $this->secondsUntil($delay), $named),
             ),
         );
@@ -310,22 +337,28 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $this->raiseJobQueueingEvent($queue, $job, $payload, null);
             }
         }
-        if (!$this->defer(fn() => $this->storeMany($immediate, $queue))) {
-            $this->storeMany($immediate, $queue);
+        if (!$this->deferIfNeeded(fn() => $this->pushBulk($immediate, $queue))) {
+            $this->pushBulk($immediate, $queue);
         }
     }
 
     /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
-    private function storeMany(array $immediate, mixed $queue): void
+    private function pushBulk(array $immediate, mixed $queue): void
     {
-        [$ids, $isRepeated] = $this->send(
-            fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated],
+        [$ids, $hasReconnected] = $this->send(
+            fn($producer, bool $hasReconnected) => [
+                $producer->pushMany($this->bulkItems($immediate, $queue)),
+                $hasReconnected,
+            ],
         );
         foreach ($ids as $i => $id) {
             [$job, $payload, $named] = $immediate[$i];
             if ($id instanceof DuplicateJob) {
-                // After a lost connection, the duplicate is the job that the first push has stored.
-                $id = $isRepeated ? $id->id : $this->store($this->message($payload, $queue, delay: 0, named: $named));
+                // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
+                // taken by another job, and pushMessage() assigns a new one.
+                $id = $hasReconnected
+                    ? $id->id
+                    : $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
@@ -342,7 +375,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->storeLimits();
         }
         $job = $this->native()->reserve($queue, $this->retryAfter);
-        $job?->keepAlive();
+        $job?->keepAlive(); // Keeps renewing the reservation while the job runs.
 
         return $job ? new Job($this->container, $this, $job) : null;
     }
@@ -359,14 +392,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         // The store's own connection cannot read the job if this process has locked SQLite, or has not committed it.
-        $db = $this->joinedConnection($this->native());
+        $db = $this->sharedConnection($this->native());
         $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
-        $isUnreadable = $isLocked || isset($this->uncommitted[$id]);
+        $isUnreadable = $isLocked || isset($this->uncommittedIsEncrypted[$id]);
         $job = $isUnreadable ? null : $this->native()->find($id);
 
+        // The value is encrypted if the job is, or if that is unknown. waitFor() decrypts it in either case.
         $isEncrypted = Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true));
-        $mayBeEncrypted = $this->uncommitted[$id] ?? $isLocked;
-        // The job would try to decrypt outside data that only looks encrypted.
+        $mayBeEncrypted = $this->uncommittedIsEncrypted[$id] ?? $isLocked;
+        // A value that happens to have the marker of encrypted values is encrypted too, so that it arrives unchanged.
         $looksEncrypted = is_array($value) && isset($value[StepValue::ENCRYPTED]);
         if ($isEncrypted || $mayBeEncrypted || $looksEncrypted) {
             $value = EncryptedStep::encrypt($value);
@@ -377,15 +411,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
         if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
             $this->container['db.transactions']->addCallback($send);
-        } elseif (!$this->defer($send)) {
+        } elseif (!$this->deferIfNeeded($send)) {
             return $send();
         }
 
+        // The signal waits for the commit, so the result is a prediction. An unreadable job is assumed to be active.
         return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isUnreadable;
     }
 
     /**
-     * Returns false if the job is not dead.
+     * Requeues a dead job. Returns false if the job is not dead.
      *
      * @internal
      * @throws DuplicateJob a queued job has the same unique key
@@ -401,7 +436,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * @internal Deletes a dead or cancelled job. Returns false if there is none.
-     * @throws \JobQueue\ActionIncomplete it has pending undos
+     * @throws \JobQueue\ActionIncomplete it has steps that may still have to be reversed
      */
     public function forgetDead(string $id, bool $dryRun = false): bool
     {
@@ -449,7 +484,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $fields = json_decode($payload, true);
         if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
-            $fields[Payload::ARGUMENTS_FIELD] = false;
+            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
             $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
         }
         $message = $this->message($payload, $queue, delay: 0, named: $this->lastArguments);
@@ -487,8 +522,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Passes queue:restart on to the pools. Their children read Laravel's flag only between jobs, and all of them may
-     * be busy.
+     * Passes queue:restart on to this application's jobqueue:work processes (pools). Their child processes read
+     * Laravel's flag only between jobs, and all of them may be busy.
      *
      * @internal
      */
@@ -516,9 +551,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Stores the limits of the configuration. An entry without options removes its limit.
+     * Stores the configured concurrency and rate limits. An entry that only selects jobs removes their limit.
      *
      * @internal
+     * @param Native|null $store a temporary store to use instead of the real one, for checkLimits()
      */
     public function storeLimits(?Native $store = null): void
     {
@@ -559,7 +595,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         ConfiguredLimits::removeUnlisted($this->native(), $queue, self::LIMIT_NOTE, $configured);
     }
 
-    /** @internal */
+    /**
+     * Throws if a configured limit is invalid. It finds out by writing the limits to a temporary store in memory.
+     *
+     * @internal
+     */
     public function checkLimits(): void
     {
         // A build without SQLite uses the real store.
@@ -587,21 +627,24 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $isHidden = JobArguments::$continuesHiddenChain || Job::isEncrypted($fields);
         $fields += (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
         if ($isHidden) {
-            $fields[Payload::ARGUMENTS_FIELD] = false;
+            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
         }
         $this->lastArguments = $isHidden ? [] : JobArguments::of($job);
 
         return $fields;
     }
 
-    /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
+    /**
+     * Lets a job with steps choose the payload's UUID, which becomes its id, because the application may already have
+     * read that from jobId(). This happens before the hooks, so that they see the final UUID.
+     */
     protected function withCreatePayloadHooks($queue, array $payload, ...$arguments)
     {
         $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
         if (is_object($job) && Job::hasSteps($job)) {
             $id = $payload['uuid'] = $job->assignJobId();
-            $this->uncommitted[$id] = $this->jobShouldBeEncrypted($job);
-            $this->container['db.transactions']->addCallback(fn() => Arr::forget($this->uncommitted, $id));
+            $this->uncommittedIsEncrypted[$id] = $this->jobShouldBeEncrypted($job);
+            $this->container['db.transactions']->addCallback(fn() => Arr::forget($this->uncommittedIsEncrypted, $id));
         }
 
         return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
@@ -616,13 +659,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * A store in memory or in a separate file cannot join its database's transaction, so $write waits for the commit.
-     * Returns false if the caller has to write now.
+     * Schedules $write for after the commit and returns true, if the store belongs to a database with an open
+     * transaction that it cannot join, being in memory or in a separate file. Otherwise the caller has to write now.
      */
-    private function defer(\Closure $write): bool
+    private function deferIfNeeded(\Closure $write): bool
     {
         if ($this->database !== null && $this->container->runningUnitTests()) {
-            // LazilyRefreshDatabase begins with a query.
+            // LazilyRefreshDatabase begins the test's transaction only at the first query.
             $this->container['db']->connection($this->database)->select('SELECT 1');
         }
         $this->native(); // In a test, this may set emulatesDatabase.
@@ -635,23 +678,24 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push
      * outside a transaction is repeated once if the connection was lost.
      *
-     * @param \Closure(Native|TracedQueue, bool $isRepeated): mixed $push
+     * @param \Closure(Native|TracedQueue, bool $hasReconnected): mixed $push
      */
     private function send(\Closure $push, bool $traced = true): mixed
     {
         $native = $this->native();
         $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
-        // A test's store in memory stands for the one that `store` names.
-        $database =
+        // A test may override the setting `store` with the DSN "memory:". If `store` names a database, a rollback there
+        // must still remove the job.
+        $emulatedDatabase =
             ($this->settings['dsn'] ?? null) === 'memory:'
                 ? $this->container->make(Store::class)->databaseOf(['dsn' => null] + $this->settings)
                 : null;
-        if ($database) {
+        if ($emulatedDatabase) {
             return $this->container
                 ->make(SharedDatabase::class)
-                ->undoOnRollback($database, $native, fn() => $push($producer, false));
+                ->undoOnRollback($emulatedDatabase, $native, fn() => $push($producer, false));
         }
-        $connection = $this->joinedConnection($native);
+        $connection = $this->sharedConnection($native);
         if (!$connection) {
             return $push($producer, false);
         }
@@ -669,7 +713,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    private function joinedConnection(Native $native): ?Connection
+    /** Returns the application's connection to the store's database, or null if a push cannot go through one. */
+    private function sharedConnection(Native $native): ?Connection
     {
         return $this->emulatesDatabase || $this->hasSeparateFile
             ? null
@@ -687,10 +732,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->hadTestTime = Carbon::hasTestNow();
     }
 
-    /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */
-    private function store(array $message): ?string
+    /**
+     * Pushes a result of message(), now or after the commit, and returns the job's id. If that id is taken, the job
+     * gets a new one, because Laravel's own drivers also accept the same payload twice.
+     */
+    private function pushMessage(array $message): ?string
     {
-        if ($this->defer(fn() => $this->store($message))) {
+        if ($this->deferIfNeeded(fn() => $this->pushMessage($message))) {
             return $message['id'];
         }
         try {
@@ -713,8 +761,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $job->$property ?? null;
     }
 
-    /** @param list<array{mixed, string, array}> $immediate */
-    private function items(array $immediate, mixed $queue): \Generator
+    /**
+     * Yields each job in the form that pushMany() takes: [name, payload, ...options].
+     *
+     * @param list<array{mixed, string, array}> $immediate
+     */
+    private function bulkItems(array $immediate, mixed $queue): \Generator
     {
         foreach ($immediate as [, $payload, $named]) {
             $message = $this->message($payload, $queue, delay: 0, named: $named);
@@ -725,6 +777,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
+     * Converts Laravel's payload to what the extension needs to push the job.
+     *
      * @internal
      * @param array|null $named the job's named arguments, or null to read them from the payload
      * @return array<string, mixed> the named arguments of Native::push()
@@ -739,13 +793,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $options = $fields['jobqueue'] ?? [];
 
         return [
-            'job' => self::name($fields['displayName'] ?? null),
+            'job' => self::jobName($fields['displayName'] ?? null),
             ...Payload::build($payload, $fields),
             // A batch knows its failed jobs by this UUID.
             'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
             'queue' => $this->getQueue($queue),
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
+            // See finalAttempt(). With null, the worker's --tries decides.
             'recordStartsFrom' => match (true) {
                 !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
                 isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
@@ -766,8 +821,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $options];
     }
 
-    /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */
-    private static function name(mixed $displayName): string
+    /**
+     * Returns the job's name in the store, which allows 255 bytes. It ends before the first control character, because
+     * the name of an anonymous class contains a NUL byte.
+     */
+    private static function jobName(mixed $displayName): string
     {
         $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
 

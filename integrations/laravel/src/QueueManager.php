@@ -20,7 +20,10 @@ use JobQueue\Internal\QueueInternals;
  */
 class QueueManager extends Base
 {
-    /** The environments in which other drivers run steps, although they cannot store them. */
+    /**
+     * The environments in which an application may use jobqueue's features without its driver or extension. There, a
+     * signal that cannot be sent is only logged, for example.
+     */
     public const DEVELOPMENT = ['local', 'dev', 'development', 'testing'];
 
     /** Shares the state of $manager, because a package may already hold that object. */
@@ -48,7 +51,10 @@ class QueueManager extends Base
         );
     }
 
-    /** `jobqueue resume` cannot remove the flag that queue:pause has put in Laravel's cache. */
+    /**
+     * Whether this is a jobqueue connection whose own record says that the queue is not paused. That overrules Laravel,
+     * because `jobqueue resume` cannot remove the flag that queue:pause has put in Laravel's cache.
+     */
     private function isResumedInStore(\UnitEnum|string $connection, mixed $queue): bool
     {
         $driver = Queue::of($this->app, (string) ($connection->value ?? ($connection->name ?? $connection)));

@@ -28,11 +28,15 @@ final class ResumedJobPipeline
 {
     private const PERMANENT_AFTER_SECONDS = 3600;
     private const MAX_DELAY_SECONDS = 60;
-    private const KEEP_SECONDS = 30 * 86400;
+    private const CACHE_TTL_SECONDS = 30 * 86400;
 
-    /** The cache key of the time since which no run has passed all middleware. A dead job's retry has a new one. */
-    private readonly string $key;
+    /**
+     * The cache key of the time at which the job was first postponed. A run that passes all middleware deletes it, and
+     * a job that is retried after it has failed permanently gets a new key.
+     */
+    private readonly string $postponedSinceKey;
 
+    /** Whether this run has bypassed a middleware. The cached time then stays, so that the next undo need not wait. */
     private bool $hasBypassed = false;
 
     private function __construct(
@@ -43,7 +47,7 @@ final class ResumedJobPipeline
         $native = $job->native();
         // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
         $deliveriesBeforeRetry = $native->fence - $native->deliveries;
-        $this->key = "jobqueue:postponed-since:$native->id:$deliveriesBeforeRetry";
+        $this->postponedSinceKey = "jobqueue:postponed-since:$native->id:$deliveriesBeforeRetry";
     }
 
     /** Returns null if the job has no middleware or no stored steps. */
@@ -62,15 +66,16 @@ final class ResumedJobPipeline
     public function run(\Closure $handle): mixed
     {
         $pipes = array_map(
-            fn($middleware) => fn($command, $next) => $this->call($middleware, $command, $next),
+            fn($middleware) => fn($command, $next) => $this->callMiddleware($middleware, $command, $next),
             $this->middleware,
         );
+        // Until handle() starts, this tells the job that a release() or delete() comes from a middleware.
         $this->job->pipeline = $this;
         try {
             return self::send($this->command, $pipes, function ($command) use ($handle) {
                 $this->job->pipeline = null;
                 if (!$this->hasBypassed) {
-                    Cache::forget($this->key);
+                    Cache::forget($this->postponedSinceKey);
                 }
 
                 return $handle($command);
@@ -80,25 +85,27 @@ final class ResumedJobPipeline
         }
     }
 
+    /** Whether the hour has not passed yet. Job::release() also asks this, when a middleware releases the job. */
     public function mayPostpone(): bool
     {
         return $this->waitedSeconds() < self::PERMANENT_AFTER_SECONDS;
     }
 
     /** Calls one middleware, and handles a skip. */
-    private function call(mixed $middleware, object $command, \Closure $next): mixed
+    private function callMiddleware(mixed $middleware, object $command, \Closure $next): mixed
     {
-        $hasCalled = false;
-        $result = self::send($command, [$middleware], function ($command) use ($next, &$hasCalled) {
-            $hasCalled = true;
+        $hasCalledNext = false;
+        $result = self::send($command, [$middleware], function ($command) use ($next, &$hasCalledNext) {
+            $hasCalledNext = true;
 
             return $next($command);
         });
-        if ($hasCalled || $this->job->isReleased() || $this->job->hasFailed()) {
+        if ($hasCalledNext || $this->job->isReleased() || $this->job->hasFailed()) {
             return $result;
         }
         $name = is_string($middleware) ? $middleware : get_debug_type($middleware);
         if (!in_array($name, [Skip::class, SkipIfBatchCancelled::class], true) && $this->mayPostpone()) {
+            // The delay grows with the time that the job has waited.
             $this->job->postpone(min($this->waitedSeconds() / 4, self::MAX_DELAY_SECONDS));
         } elseif ($this->job->native()->isUndoing()) {
             $this->hasBypassed = true;
@@ -113,11 +120,12 @@ final class ResumedJobPipeline
         return null;
     }
 
+    /** Returns the time since the job was first postponed. The first call starts that clock. */
     private function waitedSeconds(): int
     {
         $now = now()->getTimestamp();
 
-        return $now - (int) Cache::remember($this->key, self::KEEP_SECONDS, static fn() => $now);
+        return $now - (int) Cache::remember($this->postponedSinceKey, self::CACHE_TTL_SECONDS, static fn() => $now);
     }
 
     private static function send(object $command, array $middleware, \Closure $destination): mixed

@@ -14,9 +14,11 @@ use JobQueue\Internal\QueueInternals;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * queue:retry. Laravel's command pushes a copy and then deletes the record, so a job that is also retried in the
- * dashboard would run twice. This one requeues a dead job itself, which only one client can do. With any failed-job
- * driver, a job whose retry the store refuses keeps its record and does not stop the others. The command then fails.
+ * Replaces queue:retry. Laravel's command pushes a copy and then deletes the row in failed_jobs, so a job that is also
+ * retried in the dashboard would run twice. jobqueue's store keeps a failed job as a "dead" job, and this command
+ * requeues that job itself, which only one client can do.
+ *
+ * If the store refuses a retry, that job remains failed, the others are still retried, and the command fails.
  *
  * @internal
  */
@@ -47,8 +49,10 @@ final class RetryCommand extends Base
                     $this->components->task((string) $id);
                 } else {
                     $this->components->error("Unable to find failed job with ID [$id].");
-                    // A job that is no longer failed does not belong to "all", a queue or a range.
-                    $skipped += (int) in_array($id, (array) $this->argument('id'), true);
+                    // This fails the command only if the user has named the id, and not "all", a queue or a range.
+                    if (in_array($id, (array) $this->argument('id'), true)) {
+                        $skipped++;
+                    }
                 }
             } catch (DuplicateJob $e) {
                 $this->components->warn(
@@ -68,7 +72,7 @@ final class RetryCommand extends Base
         return $skipped > 0 ? self::FAILURE : self::SUCCESS;
     }
 
-    /** Failed jobs are listed newest first, which would reverse an ordered group. */
+    /** Returns listed jobs oldest first. Laravel's order would reverse jobs that have to run in sequence. */
     protected function getJobIds(...$arguments)
     {
         $isListing = (array) $this->argument('id') === ['all'] || $this->option('queue');
@@ -76,19 +80,24 @@ final class RetryCommand extends Base
         return $isListing ? array_reverse(parent::getJobIds(...$arguments)) : parent::getJobIds(...$arguments);
     }
 
-    /** Returns false if another client has retried or deleted the job meanwhile. */
+    /**
+     * Retries one job. Returns false if another client has retried or deleted it meanwhile.
+     *
+     * @throws \ValueError the retry is refused, for example because the job's batch is cancelled
+     */
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
         $driver = Queue::of($this->laravel, $row->connection);
         $batchId = $driver ? JobOptions::batchIdOf($row->payload) : null;
         $isBatchCancelled = $batchId && $this->laravel[BatchRepository::class]->find($batchId)?->cancelled();
-        if (!$isBatchCancelled || $this->continuesUndos($row)) {
+        if (!$isBatchCancelled || $this->failedWhileUndoing($row)) {
             return $this->requeue($driver, $row);
         }
         if (!$this->option('force')) {
             throw new \ValueError("cannot retry job \"$row->id\": " . Batches::refusal($batchId));
         }
+        // The store also refuses to retry the jobs of a cancelled batch. Null lifts that, for this one retry.
         QueueInternals::refuseBatchRetries($driver->native(), $batchId, null);
         try {
             return $this->requeue($driver, $row);
@@ -97,16 +106,18 @@ final class RetryCommand extends Base
         }
     }
 
-    /** A job that failed while it was undoing its steps has to finish that, even in a cancelled batch. */
-    private function continuesUndos(object $row): bool
+    /** Whether the job failed while reversing its steps (see HasSteps). It has to finish, even in a cancelled batch. */
+    private function failedWhileUndoing(object $row): bool
     {
         $id = json_decode($row->payload, true)[Job::DEAD_ID_FIELD] ?? $row->id;
 
         return (new FailedJobs($this->laravel))->findDead($id)?->reason === 'undo_failed';
     }
 
+    /** Puts the job back on its queue, with the result of retry(). $driver is null for other queue drivers. */
     private function requeue(?Queue $driver, object $row): bool
     {
+        // FailedJobs has made this row from a dead job, so it is not from a table.
         if (isset($row->isDeadJob)) {
             return $driver->retryDead($row->id);
         }
@@ -120,7 +131,7 @@ final class RetryCommand extends Base
             $this->retryJob($row);
         }
         if ($driver && $failer instanceof FailedJobTable) {
-            $failer->forgetRow($row->id); // The job may be dead again already.
+            $failer->forgetRow($row->id); // forget() would also delete the job if it has already failed again.
         } else {
             $failer->forget($row->id);
         }

@@ -45,7 +45,8 @@ final class SentryListener
             return;
         }
 
-        // In these two cases the worker throws the timeout, so the exception handler reports it.
+        // In two cases the worker throws the timeout, so the exception handler reports it: if timeouts do not kill the
+        // process, and if a later worker finds that the previous attempt timed out and fails the job for it.
         $processSurvives = !(Worker::$killOnTimeout ?? true);
         $failsAtNextDelivery = $job->previousAttempt && $job->hasFailed();
         if (!$processSurvives && !$failsAtNextDelivery) {

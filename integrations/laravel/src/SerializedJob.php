@@ -36,7 +36,9 @@ final class SerializedJob
         return Job::isEncrypted($fields) ? rescue(static fn() => decrypt($command), '', report: false) : $command;
     }
 
-    /** Objects among the properties are left incomplete. */
+    /**
+     * Returns the properties of a serialized object, or the entries of an array. Objects among them stay incomplete.
+     */
     public static function propertiesOf(string $command): array
     {
         return (array) self::parse($command);
@@ -71,16 +73,21 @@ final class SerializedJob
         }
     }
 
-    /** @return array<string, mixed> a payload with the arguments and tags of a closure's incomplete variables */
+    /**
+     * Builds a payload from the variables that a closure has captured, as parse() returns them. A model becomes its key
+     * and a tag, and other objects are dropped.
+     *
+     * @return array{data: array, tags: list<string>}
+     */
     public static function closureFields(array $variables): array
     {
         $fields = ['data' => [], 'tags' => []];
         foreach ($variables as $name => $value) {
-            $model = (array) $value;
-            if (($model['__PHP_Incomplete_Class_Name'] ?? null) === ModelIdentifier::class) {
-                $value = $model['id'];
+            $properties = (array) $value;
+            if (($properties['__PHP_Incomplete_Class_Name'] ?? null) === ModelIdentifier::class) {
+                $value = $properties['id'];
                 foreach ((array) $value as $key) {
-                    $fields['tags'][] = self::modelClass($model['class']) . ":$key";
+                    $fields['tags'][] = self::modelClass($properties['class']) . ":$key";
                 }
             }
             $fields['data'][$name] = is_array($value) ? array_filter($value, is_scalar(...)) : $value;
@@ -89,7 +96,10 @@ final class SerializedJob
         return ['data' => array_filter($fields['data'], static fn($value) => !is_object($value))] + $fields;
     }
 
-    /** PHP warns about a class that only implements Serializable, and about an enum that is gone. */
+    /**
+     * Unserializes without creating the application's objects. The @ silences PHP's warnings about a class that only
+     * implements Serializable, and about an enum that is gone.
+     */
     private static function parse(string $command): mixed
     {
         return @unserialize($command, ['allowed_classes' => false]);
@@ -103,6 +113,7 @@ final class SerializedJob
         }
         $properties = (array) $jobs;
 
+        // A batch's `jobs` is an incomplete Collection, whose only array property holds the items.
         return ($properties['__PHP_Incomplete_Class_Name'] ?? null) === ChainedBatch::class
             ? self::flatten(array_filter((array) $properties['jobs'], is_array(...)))
             : [serialize($jobs)];
@@ -126,7 +137,7 @@ final class SerializedJob
         return $hasModels ? self::restoreObject((array) $value, $depth) : unserialize($serialized);
     }
 
-    /** Bypasses __unserialize(), which would load the models. */
+    /** Builds an object from its properties. It bypasses __unserialize(), which would load the models. */
     private static function restoreObject(array $properties, int $depth): object
     {
         $class = array_shift($properties); // The first property of an incomplete object is its class name.
@@ -148,9 +159,10 @@ final class SerializedJob
         return $object;
     }
 
+    /** Returns a model that has only its key, or a collection of them if $id is a list. */
     private static function restoreModels(string $name, mixed $id): object
     {
-        // The connection does not exist, so that tags() cannot load a relation.
+        // The connection's name is invalid on purpose, so that the job's tags() cannot query a relation.
         $model = (new (self::modelClass($name))())->setConnection(self::class);
         $withKey = static fn($key): Model => (clone $model)->setRawAttributes([$model->getKeyName() => $key]);
 

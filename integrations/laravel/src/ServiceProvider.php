@@ -41,7 +41,7 @@ use Laravel\Horizon\HorizonServiceProvider;
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
 {
-    /** Telescope compares only the first word of `jobqueue work`. */
+    /** The commands that run workers. `jobqueue` stands for `jobqueue work`, as Telescope compares only one word. */
     private const WORKER_COMMANDS = ['jobqueue', 'jobqueue:start', 'jobqueue:work'];
 
     public function register(...$arguments): void
@@ -55,7 +55,8 @@ final class ServiceProvider extends Base
             $this->app->make(SharedDatabase::class)->listen();
             $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
-            // Setting the variable instead would hide new keys in .env from the next config:cache.
+            // The keys are passed directly. Exporting JOBQUEUE_KEYS for the extension would override .env, so the next
+            // config:cache would miss new keys.
             $keys = $this->app['config']['jobqueue.secret_keys'];
             if ($keys) {
                 Secret::useKeys($keys);
@@ -78,6 +79,7 @@ final class ServiceProvider extends Base
         );
         $this->callAfterResolving('queue', static function (StockManager $manager, $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
+            // Queue::fake() rebinds the manager. Our subclass of its fake adds Queue::signal().
             $app->rebinding('queue', static function ($app, $queue): void {
                 if ($queue::class === StockFake::class) {
                     QueueFacade::swap(new QueueFake($queue));
@@ -90,7 +92,10 @@ final class ServiceProvider extends Base
         );
     }
 
-    /** Replaces Laravel's own ("stock") classes. An application's class stays, unless FailedJobs needs ours. */
+    /**
+     * Replaces Laravel's own ("stock") services and commands by our subclasses. If the application has replaced one
+     * itself, that stays, except where the failed-job driver `jobqueue` (FailedJobs) works only with ours.
+     */
     private function extendStockServices(): void
     {
         $this->app->extend(
@@ -129,6 +134,7 @@ final class ServiceProvider extends Base
         );
     }
 
+    /** Passes the events of Laravel's worker on to the classes that need them. */
     private function listenToWorkers(): void
     {
         $this->app->singleton(TransactionGuard::class);
@@ -151,7 +157,7 @@ final class ServiceProvider extends Base
                 $driver->workerBackoff = $event->workerOptions->backoff;
             }
         });
-        // The exceptions that cause these have been reported.
+        // A job with steps (see HasSteps) throws these as the result of an earlier exception, which has been reported.
         $this->callAfterResolving(ExceptionHandler::class, static function ($handler): void {
             if (method_exists($handler, 'ignore')) {
                 $handler->ignore(StepFailed::class);
@@ -161,8 +167,8 @@ final class ServiceProvider extends Base
     }
 
     /**
-     * Laravel keeps pauses and restarts in its cache, which the process that fetches jobs for jobqueue:work cannot
-     * read. They are therefore also written to the store. A pause applies to that worker as long as it is there.
+     * Copies queue:pause, queue:resume and queue:restart to the store, the database that holds the jobs. Laravel keeps
+     * them in its cache, which the process that fetches jobs for jobqueue:work cannot read.
      */
     private function forwardPausesAndRestarts(): void
     {
@@ -186,7 +192,7 @@ final class ServiceProvider extends Base
                 try {
                     $driver->native()->resume();
                 } catch (ActionIncomplete) {
-                    // In Laravel too, this leaves the pauses of single queues.
+                    // Queues that were paused individually are still paused. Laravel does the same, so it is no error.
                 }
             }
         });
@@ -202,7 +208,8 @@ final class ServiceProvider extends Base
     {
         $this->forwardPausesAndRestarts();
 
-        // A job that failed while a replaced connection was drained must not return to it.
+        // If the setting `replaces` lists "redis", the original connection is available as "redis-old". A job that has
+        // failed there is retried on "redis", which now uses jobqueue.
         $this->app['events']->listen(function (JobRetryRequested $event): void {
             foreach ($this->app->make(Settings::class)->replaced() as $name) {
                 if ($event->job->connection === $name . Settings::OLD) {
@@ -210,6 +217,7 @@ final class ServiceProvider extends Base
                 }
             }
         });
+        // A developer's web server may lack the extension, and then leaves its jobs in a file for the worker to import.
         if (extension_loaded('jobqueue') && $this->app->environment(QueueManager::DEVELOPMENT)) {
             $this->app['events']->listen(
                 [WorkerStarting::class, Looping::class, JobPopping::class],
@@ -250,7 +258,10 @@ final class ServiceProvider extends Base
         }
     }
 
-    /** Telescope recognises a worker by a list in its configuration, and Nightwatch by the name in these events. */
+    /**
+     * Makes monitoring packages treat our workers as queue:work. Telescope recognises a worker by a list in its
+     * configuration, and Nightwatch by the name in these events.
+     */
     private function identifyAsQueueWork(): void
     {
         $this->app->booting(function (): void {

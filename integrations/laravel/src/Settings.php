@@ -26,6 +26,9 @@ final class Settings
     /** The suffix under which a connection in `replaces` remains available. */
     public const OLD = '-old';
 
+    /**
+     * The keys of a queue connection. In these tables, a type selects the test in checkKeys() and appears in errors.
+     */
     private const CONNECTION_KEYS = [
         'driver' => 'a string',
         'store' => 'a string',
@@ -42,6 +45,8 @@ final class Settings
         'job_log' => 'a boolean',
         'long_wait' => 'a number',
     ];
+
+    /** The other top-level keys of the file. */
     private const APPLICATION_KEYS = [
         'replaces' => 'an array',
         'pools' => 'an array',
@@ -50,6 +55,7 @@ final class Settings
         'job_log_channels' => 'an array',
         'secret_keys' => 'a string',
     ];
+
     private const DASHBOARD_KEYS = [
         'path' => 'a string',
         'domain' => 'a string',
@@ -99,23 +105,24 @@ final class Settings
     public function __construct(private readonly Application $app) {}
 
     /**
-     * Adds the file's connection to those of config/queue.php. It may run again on a cached configuration, and never
-     * throws.
+     * Adds the file's connection to those of config/queue.php. Each connection in `replaces` is switched to jobqueue,
+     * and its original is kept as NAME-old. This may run again on a cached configuration, and never throws.
      */
     public function registerConnection(): void
     {
-        if (!is_array($file = $this->app['config']['jobqueue'])) {
+        $file = $this->app['config']['jobqueue'];
+        if (!is_array($file)) {
             return;
         }
         $own = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
         $connections = $this->app['config']['queue.connections'];
         $connections =
-            [self::CONNECTION => $own + self::ofPackages($connections[self::CONNECTION] ?? [])] + $connections;
+            [self::CONNECTION => $own + self::foreignSettings($connections[self::CONNECTION] ?? [])] + $connections;
         foreach ($this->replaced() as $name) {
             $connections[$name . self::OLD] ??= $connections[$name];
             $connections[$name] =
                 array_filter(Arr::only($connections[$name], ['queue', 'after_commit'])) +
-                self::ofPackages($connections[$name]) +
+                self::foreignSettings($connections[$name]) +
                 $own;
         }
         $this->app['config']['queue.connections'] = $connections;
@@ -144,12 +151,12 @@ final class Settings
     {
         $file = $this->app['config']['jobqueue'] ?? [];
         // A pool's key at the top level is a mistake, and not another package's setting.
-        $foreign = array_diff_key(self::ofPackages($file), self::POOL_KEYS);
+        $foreign = array_diff_key(self::foreignSettings($file), self::POOL_KEYS);
         $own = array_diff_key($file, $foreign);
         self::checkKeys('jobqueue', $own, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
-        $this->dashboard();
+        $this->dashboard(); // Throws if that section is invalid.
         try {
-            // A malformed key would otherwise fail every job that has a secret.
+            // Encrypting something tests the keys. A malformed one would otherwise fail every job that has a secret.
             if (!empty($file['secret_keys'])) {
                 Secret::of('');
             }
@@ -190,7 +197,7 @@ final class Settings
 
     public static function checkConnection(#[\SensitiveParameter] array $config): void
     {
-        self::checkKeys('jobqueue', array_diff_key($config, self::ofPackages($config)), self::CONNECTION_KEYS);
+        self::checkKeys('jobqueue', array_diff_key($config, self::foreignSettings($config)), self::CONNECTION_KEYS);
         if (($config['retry_after'] ?? 1) < 1) {
             throw self::invalid('jobqueue.retry_after', $config['retry_after'], 'at least 1 second');
         }
@@ -238,17 +245,18 @@ final class Settings
         string $allowed,
     ): \InvalidArgumentException {
         $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
-        // A misplaced DSN or connection has a password.
+        // The value may be a misplaced DSN or connection, so anything that could be a password is removed.
         $shown = preg_replace('~(://|"password":")(?:[^"\\\\]|\\\\.)*~', '$1…', $shown);
 
         return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
     }
 
     /**
-     * The settings of a connection that belong to other packages, such as `central` of stancl/tenancy. They exclude
-     * misspellings of our keys, and the stock drivers' `connection`: ignoring those could select the wrong store.
+     * Returns the settings of a connection that belong to other packages, such as `central` of stancl/tenancy, and so
+     * are not checked. Likely mistakes do not count as foreign, because ignoring them could send jobs to the wrong
+     * database: a key within one letter of ours, `dns` for `dsn`, and the `connection` of Laravel's own drivers.
      */
-    private static function ofPackages(#[\SensitiveParameter] array $config): array
+    private static function foreignSettings(#[\SensitiveParameter] array $config): array
     {
         $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
             ->keys()

@@ -30,11 +30,17 @@ use PHPUnit\Framework\TestCase;
  */
 final class SharedDatabase
 {
-    /** @var \WeakMap<\Closure, int> the position of each deferred write */
+    /** @var \WeakMap<\Closure, int> the callbacks of deferUntilCommit(), each with its position in dispatch order */
     private \WeakMap $deferred;
-    private int $nextPosition = 0;
 
-    /** @var array<string, array<int, array<int, Native>>> the store of each write, by connection, level and label */
+    /** Numbers the writes, to give each deferred one its position and each undoable one its label. */
+    private int $writeCounter = 0;
+
+    /**
+     * The writes that a rollback has to undo. Each is listed under every transaction level that was open at the time.
+     *
+     * @var array<string, array<int, array<int, Native>>> connection name => level => label => store
+     */
     private array $undoable = [];
 
     public function __construct(private readonly Application $app, private readonly Store $store)
@@ -46,7 +52,7 @@ final class SharedDatabase
     {
         $this->app['events']->listen(TransactionBeginning::class, $this->beginImmediately(...));
         $this->app['events']->listen(TransactionCommitting::class, $this->putWritesFirst(...));
-        $this->app['events']->listen(TransactionBeginning::class, $this->forgetCommitted(...));
+        $this->app['events']->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
         $this->app['events']->listen(TransactionRolledBack::class, $this->undoWrites(...));
     }
 
@@ -62,14 +68,15 @@ final class SharedDatabase
             if (!$this->containsStore($connection->getConfig(), $native)) {
                 continue;
             }
-            // After DB::reconnect(), only the configuration shows that the connection leads to another database.
+            // A tenancy package may have changed the configuration and called DB::reconnect(). The connection then
+            // leads to another database, although getConfig() still returns the old settings.
             $configured = config("database.connections.{$connection->getName()}") ?? $connection->getConfig();
             if (!$this->containsStore($configured, $native)) {
                 continue;
             }
 
             $connection->reconnectIfMissingConnection();
-            // Without autocommit, nothing would commit the next job of a chain.
+            // With autocommit off and no transaction of Laravel's, nothing would commit the job.
             $willCommit = $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo());
 
             return $willCommit ? $connection : null;
@@ -87,7 +94,7 @@ final class SharedDatabase
             return false;
         }
 
-        // putWritesFirst() registers the callback a second time.
+        // putWritesFirst() registers the callback a second time, but it must write only once.
         $once = static function () use (&$write): void {
             $pending = $write;
             $write = null;
@@ -96,7 +103,7 @@ final class SharedDatabase
             }
         };
         $open->last()->addCallback($once);
-        $this->deferred[$once] = $this->nextPosition++;
+        $this->deferred[$once] = $this->writeCounter++;
 
         return true;
     }
@@ -104,7 +111,7 @@ final class SharedDatabase
     /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
     {
-        $label = ++$this->nextPosition;
+        $label = ++$this->writeCounter;
         QueueInternals::labelWrites($store, $label);
         for ($level = $this->app['db']->connection($database)->transactionLevel(); $level > 0; $level--) {
             $this->undoable[$database][$level][$label] = $store;
@@ -116,11 +123,13 @@ final class SharedDatabase
         }
     }
 
-    private function forgetCommitted(TransactionBeginning $event): void
+    /** Starts a transaction with an empty list, so that its rollback spares the writes of an earlier one. */
+    private function resetUndoableWrites(TransactionBeginning $event): void
     {
         unset($this->undoable[$event->connectionName][$event->connection->transactionLevel()]);
     }
 
+    /** Undoes the writes of the transaction that was rolled back, which was one level above the current one. */
     private function undoWrites(TransactionRolledBack $event): void
     {
         $writes = $this->undoable[$event->connectionName][$event->connection->transactionLevel() + 1] ?? [];
@@ -149,8 +158,10 @@ final class SharedDatabase
     }
 
     /**
-     * @return array<Connection> those in a transaction, and then the open SQLite connections, whose cursors another
-     *     writer would invalidate
+     * Returns the connections that a push must not bypass if they lead to the store: those in a transaction, and then
+     * the open SQLite connections, whose cursors another writer would invalidate.
+     *
+     * @return array<Connection>
      */
     private function busyConnections(): array
     {
@@ -178,6 +189,7 @@ final class SharedDatabase
     {
         if (count($this->deferred) > 0) {
             $committed = $this->app['db.transactions']->getCommittedTransactions();
+            // Laravel runs the callbacks of this list in order, so a dummy transaction at its front gets the writes.
             $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
             $committed->prepend($first);
             $committed
@@ -190,7 +202,11 @@ final class SharedDatabase
         }
     }
 
-    /** Whether the other processes of jobqueue:work use this database, or a DSN has put the store into its file. */
+    /**
+     * Whether other jobqueue processes are likely to write to this SQLite database. Under jobqueue:work, parallel jobs
+     * write to the database of the batches and to the one that the store belongs to. Elsewhere, it is only the case if
+     * a DSN has put the store into the application's own file.
+     */
     private function hasOtherWriters(SQLiteConnection $connection): bool
     {
         $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
@@ -216,6 +232,7 @@ final class SharedDatabase
             $connection->transactionLevel() === 1 &&
             $this->hasOtherWriters($connection)
         ) {
+            // This replaces the empty transaction that PDO has just begun.
             $connection->getPdo()->exec('COMMIT');
             try {
                 $connection->getPdo()->exec('BEGIN IMMEDIATE');

@@ -34,7 +34,7 @@ final class StartCommand extends Command
                 return Listeners::run($this, $settings->pools());
             }
             $settings->check();
-            $pools = collect($settings->pools())->map($this->withDefaults(...));
+            $pools = collect($settings->pools())->map($this->resolvePool(...));
 
             return WorkCommand::supervise(
                 fn() => Pools::run(
@@ -50,7 +50,8 @@ final class StartCommand extends Command
         }
     }
 
-    private function withDefaults(array $pool, string $name): array
+    /** Checks a pool's connection and its limits, and returns the pool's settings with --drain and the defaults. */
+    private function resolvePool(array $pool, string $name): array
     {
         $connection = $pool['connection'] ?? Settings::CONNECTION;
         $driver =
@@ -66,16 +67,17 @@ final class StartCommand extends Command
             $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
     }
 
-    /** The pool under the extension's option names, so that it checks all ranges before any pool starts. */
+    /** Returns the settings that Pools::run() validates before it starts any pool. */
     private function workerOptions(array $pool): array
     {
         return Arr::except($pool, 'connection') + Queue::of($this->laravel, $pool['connection'])->workerOptions();
     }
 
+    /** Runs jobqueue:work for one pool, with its settings as options, and returns the exit status. */
     private function work(string $name, array $pool): int
     {
-        $keepsDeadJobs = in_array(config('queue.failed.driver'), ['jobqueue', 'database-uuids'], true);
-        if (!$keepsDeadJobs && !$this->option('json')) {
+        $dashboardHasFailedJobs = in_array(config('queue.failed.driver'), ['jobqueue', 'database-uuids'], true);
+        if (!$dashboardHasFailedJobs && !$this->option('json')) {
             $this->components->warn(
                 'The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".',
             );

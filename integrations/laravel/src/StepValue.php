@@ -35,13 +35,16 @@ final class StepValue
     private const SERIALIZED = 'laravel:serialized';
     private const UNSTORED = 'laravel:unstored';
 
-    /** A download must not use up the space for a job's steps. */
+    /** The largest HTTP response body that is stored, because the total size of a job's step results is limited. */
     private const MAX_BODY_BYTES = 2 << 20;
 
-    /** An instance is stored instead of an object that unpack() has to construct again. */
+    /**
+     * An instance is a placeholder for an object that cannot be serialized, such as an HTTP response. It holds the
+     * class and the constructor's arguments, from which restore() builds the object again.
+     */
     private function __construct(private readonly string $class, private readonly array $arguments) {}
 
-    /** Never throws, because the step has succeeded. */
+    /** Returns the form to store. It never throws, because that would fail a step whose work has succeeded. */
     public static function pack(mixed $result): mixed
     {
         try {
@@ -51,7 +54,8 @@ final class StepValue
             }
 
             $serialized = serialize($value);
-            // These would be stored with the request's credentials, and without a body.
+            // map() does not reach an HTTP response inside another object. It would be stored with the request's
+            // credentials, and without its body.
             if (preg_match('/O:\d+:"GuzzleHttp.Psr7.(Request|Response|Stream)"/', $serialized)) {
                 throw new \DomainException('an HTTP response can only be in an array or collection');
             }
@@ -62,7 +66,7 @@ final class StepValue
         }
     }
 
-    /** Only for what pack() has returned. A signal or the result of a named job could instantiate any class. */
+    /** Reverses pack(). Never pass it data from another source, because unserialize() can instantiate any class. */
     public static function unpack(string $step, mixed $stored): mixed
     {
         return match (true) {
@@ -76,6 +80,7 @@ final class StepValue
         };
     }
 
+    /** Whether the value can be stored as it is: it has no objects, and no keys that look like the markers above. */
     private static function isPlain(mixed $value): bool
     {
         return is_array($value)

@@ -21,14 +21,14 @@ use JobQueue\Internal\QueueInternals;
  */
 final class Store
 {
-    private const ALLOWED =
+    private const ALLOWED_STORES =
         'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
 
     /** Appended to the name of an SQLite database to name its store. The skeleton's .gitignore covers the result. */
     private const FILE_SUFFIX = '-jobqueue';
 
     /** The settings of a database connection that select the data it sees. */
-    private const LOCATION = [
+    private const LOCATION_KEYS = [
         'url',
         'host',
         'port',
@@ -53,12 +53,13 @@ final class Store
     }
 
     /**
-     * Identifies the current tenant by the cache prefix, and by how the database connections differ from those before
-     * boot.
+     * Returns a value that differs between the tenants of a multi-tenant application, for the keys of unique jobs.
+     * Tenancy packages have no common interface, so it consists of what they change: the cache prefix and the database
+     * connections.
      */
     public function tenant(): array
     {
-        $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION);
+        $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION_KEYS);
         $changed = array_filter(
             array_map($locate, config('database.connections')),
             fn(array $location, $name) => $location !== $locate($this->original['connections'][$name] ?? null),
@@ -83,6 +84,7 @@ final class Store
             : null;
     }
 
+    /** Returns the store's DSN for the settings of a queue connection. */
     public function dsn(#[\SensitiveParameter] array $config): string
     {
         if (!empty($config['dsn'])) {
@@ -96,7 +98,7 @@ final class Store
 
         $database = $this->databaseOf($config);
         if ($database !== null) {
-            return self::storeOf($this->database($database));
+            return self::storeDsnFor($this->dsnOfConnection($database));
         }
         $store = $config['store'] ?? null;
         if ($store === 'sqlite') {
@@ -106,7 +108,7 @@ final class Store
             return $this->redis($match[1] ?? 'default');
         }
 
-        throw Settings::invalid('store', $store, self::ALLOWED);
+        throw Settings::invalid('store', $store, self::ALLOWED_STORES);
     }
 
     /** The path of an SQLite store, or null for other stores. */
@@ -123,11 +125,15 @@ final class Store
      */
     public function queueConnectionsOf(Connection $db): array
     {
-        $namespace = static fn(array $c) => [$c['search_path'] ?? ($c['schema'] ?? 'public'), $c['prefix'] ?? ''];
+        $namespace = static fn(array $settings) => [
+            $settings['search_path'] ?? ($settings['schema'] ?? 'public'),
+            $settings['prefix'] ?? '',
+        ];
         $belongs = function (#[\SensitiveParameter] array $config) use ($db, $namespace): bool {
             $name = $this->databaseOf($config);
-            $original = self::parse($this->original['connections'][$name ?? $this->original['default']]);
-            $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->database($name));
+            $original = self::expandUrl($this->original['connections'][$name ?? $this->original['default']]);
+            // This does not connect. The object only serves to compare the two DSNs.
+            $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->dsnOfConnection($name));
 
             return $namespace($original) === $namespace($db->getConfig()) &&
                 QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
@@ -142,20 +148,23 @@ final class Store
     }
 
     /**
-     * An SQLite database gets a separate store, because a worker's writes would make the application's queries fail.
-     * Links are resolved, because deployment tools link one database into each release.
+     * Returns the DSN of the store that belongs to a database. That is the database itself, except that SQLite gets a
+     * separate file, because a worker's writes would make the application's queries fail. Symbolic links are resolved,
+     * because deployment tools link one database into each release.
      */
-    private static function storeOf(#[\SensitiveParameter] string $database): string
+    private static function storeDsnFor(#[\SensitiveParameter] string $databaseDsn): string
     {
-        $file = self::fileOf($database);
+        $file = self::fileOf($databaseDsn);
 
-        return $file === null ? $database : self::sqlite((realpath($file) ?: $file) . self::FILE_SUFFIX);
+        return $file === null ? $databaseDsn : self::sqlite((realpath($file) ?: $file) . self::FILE_SUFFIX);
     }
 
-    private function database(string $name): string
+    private function dsnOfConnection(string $name): string
     {
         $connections = $this->original['connections'];
-        $config = self::parse($connections[$name] ?? throw self::unknown('database', $name, $connections));
+        $config = self::expandUrl(
+            $connections[$name] ?? throw self::unknownConnection('database', $name, $connections),
+        );
 
         return $this->databaseDsn($config) ??
             throw Settings::invalid(
@@ -165,10 +174,11 @@ final class Store
             );
     }
 
-    /** Returns null if the connection's driver cannot hold a store. */
+    /** Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store. */
     public function databaseDsn(#[\SensitiveParameter] array $config): ?string
     {
-        $config = self::parse($config);
+        $config = self::expandUrl($config);
+        // With separate read and write servers, the first write server is used.
         $write = $config['write'] ?? [];
         $config = array_merge($config, $write[0] ?? $write);
         $host = (string) Arr::first((array) ($config['host'] ?? null));
@@ -215,7 +225,7 @@ final class Store
 
     private static function mysql(#[\SensitiveParameter] array $config, string $host): string
     {
-        $option = static function (string $name) use ($config): mixed {
+        $sslOption = static function (string $name) use ($config): mixed {
             $constant = Arr::first(
                 ["Pdo\\Mysql::ATTR_SSL_$name", "PDO::MYSQL_ATTR_SSL_$name"],
                 fn($constant) => defined($constant),
@@ -228,9 +238,14 @@ final class Store
         if (!$socket && $host === 'localhost') {
             $socket = ini_get('pdo_mysql.default_socket');
         }
-        $usesTls = array_filter(array_map($option, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
+        $usesTls = array_filter(array_map($sslOption, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
         $tls = $usesTls
-            ? self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY'))
+            ? self::tls(
+                $sslOption('VERIFY_SERVER_CERT') ?? true,
+                $sslOption('CA'),
+                $sslOption('CERT'),
+                $sslOption('KEY'),
+            )
             : [];
 
         return self::url(
@@ -242,6 +257,7 @@ final class Store
         );
     }
 
+    /** Returns the DSN for a Redis connection of config/database.php: a server, a socket, Sentinel or a cluster. */
     private function redis(string $name): string
     {
         $all = $this->original['redis'];
@@ -250,12 +266,12 @@ final class Store
         if ($entry === null) {
             $known = Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']);
 
-            throw self::unknown('redis', $name, $known);
+            throw self::unknownConnection('redis', $name, $known);
         }
         $nodes = [];
-        // A stack trace would show the arguments of array_map().
+        // The entry is one node or a list. With array_map(), a stack trace would show their passwords as its arguments.
         foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
-            $nodes[] = self::parse($node);
+            $nodes[] = self::expandUrl($node);
         }
         // The order in which Laravel's connectors merge the settings.
         $options = array_merge(
@@ -364,7 +380,8 @@ final class Store
             ($query ? "?$query" : '');
     }
 
-    private static function parse(#[\SensitiveParameter] array|string $config): array
+    /** Replaces a connection's `url` by the separate settings that it contains. */
+    private static function expandUrl(#[\SensitiveParameter] array|string $config): array
     {
         try {
             return (new ConfigurationUrlParser())->parseConfiguration($config);
@@ -373,7 +390,7 @@ final class Store
         }
     }
 
-    private static function unknown(
+    private static function unknownConnection(
         string $kind,
         string $name,
         #[\SensitiveParameter] array $connections,

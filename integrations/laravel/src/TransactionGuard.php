@@ -11,34 +11,39 @@ use Illuminate\Queue\Events;
 use JobQueue\UncommittedTransaction;
 
 /**
- * Rolls back the transactions that application code leaves open on Laravel's database connections in a worker.
- * See doc/guides/transactions.md.
+ * Rolls back the transactions that application code leaves open on Laravel's database connections in a worker. The next
+ * jobs would otherwise run inside them. See doc/guides/transactions.md.
  *
- * A transaction is implicit if it may exist only because autocommit is off. Any other transaction is explicit.
+ * A transaction is implicit if it may exist only because autocommit is off, and is rolled back silently. Any other is
+ * explicit, and leaving it open is an error. An outer transaction was already open when the worker was started, for
+ * example by a test, and is left alone.
  *
  * @internal
  */
 final class TransactionGuard
 {
+    /** Whether a worker's loop is running, so that a newly opened transaction does not count as an outer one. */
     private bool $inWorker = false;
 
-    /** @var array<string, int> the transactions of the worker's caller, such as a test, in the form of depths() */
-    private array $outer = [];
+    /** @var array<string, int> the number of nested outer transactions, by connection */
+    private array $outerDepths = [];
 
     /** @var list<string> the connections whose explicit transaction was rolled back, until rollBack() reports them */
-    private array $uncommitted = [];
+    private array $unreportedRollbacks = [];
 
     /** The connection of failed_jobs, while Laravel's INSERT runs in a transaction that this class has begun. */
-    private ?Connection $recording = null;
+    private ?Connection $failedJobsConnection = null;
 
     public function __construct(private readonly Application $app) {}
 
     /**
-     * The listeners that are added in booted() run after the application's, and before the one that records a failure.
+     * Checks for open transactions after each event of a worker. The listeners that are added in booted() run after the
+     * application's, and before the one with which queue:work inserts into failed_jobs.
      */
     public function listen(): void
     {
         $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
+        // This one cleans up after the job's failed(), before the application's listeners run.
         $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
         $this->app->booted(function (): void {
             $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
@@ -53,7 +58,7 @@ final class TransactionGuard
                 ],
                 $this->rollBackAndReport(...),
             );
-            $this->listenOnJobQueue([Events\JobFailed::class], $this->beforeRecordingFailure(...));
+            $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
         });
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
@@ -79,29 +84,30 @@ final class TransactionGuard
         $this->inWorker = true;
     }
 
-    /** Outside a worker's loop, the transactions that are open now belong to the caller. */
+    /** Remembers the open transactions as outer ones. It does nothing inside a worker's loop. */
     public function noteOuterTransactions(): void
     {
         if (!$this->inWorker) {
-            $this->outer = $this->depths();
+            $this->outerDepths = $this->depths();
         }
     }
 
     /**
      * Calls a job's handle(). What it leaves open is rolled back before the middleware continues, which may release a
-     * lock in the database. A transaction that a middleware has begun is checked later. The job is the caller of any
-     * worker that it starts.
+     * lock in the database. A transaction that a middleware has begun is checked later.
      */
     public function aroundHandle(\Closure $handle): mixed
     {
-        $outer = $this->outer;
+        // The job may run a worker itself, for which the job's transactions are outer ones. Both fields are therefore
+        // restored afterwards.
+        $outer = $this->outerDepths;
         $inWorker = $this->inWorker;
         $this->inWorker = false;
         $before = $this->depths();
         try {
             return $handle();
         } finally {
-            $this->outer = $outer;
+            $this->outerDepths = $outer;
             $this->inWorker = $inWorker;
             foreach ($this->connections() as $name => $connection) {
                 $outerDepth = $outer[$name] ?? 0;
@@ -113,25 +119,27 @@ final class TransactionGuard
         }
     }
 
+    /** Whether the job has a transaction open, or had one that aroundHandle() rolled back and is not yet reported. */
     public function isOpen(): bool
     {
-        return $this->uncommitted || $this->openConnections();
+        return $this->unreportedRollbacks || $this->connectionsLeftInTransaction();
     }
 
     /** Rolls back every open transaction, and returns the error for a job if one of them was explicit. */
     public function rollBack(): ?UncommittedTransaction
     {
-        foreach ($this->openConnections() as $name => $connection) {
+        foreach ($this->connectionsLeftInTransaction() as $name => $connection) {
             $this->rollBackConnection($name, $connection);
         }
-        $this->outer = $this->outer ? array_intersect_key($this->outer, $this->depths()) : [];
-        $names = $this->uncommitted;
-        $this->uncommitted = [];
+        // Outer transactions that have ended meanwhile are forgotten.
+        $this->outerDepths = $this->outerDepths ? array_intersect_key($this->outerDepths, $this->depths()) : [];
+        $names = $this->unreportedRollbacks;
+        $this->unreportedRollbacks = [];
 
         return $names ? new UncommittedTransaction(implode(', ', array_unique($names))) : null;
     }
 
-    /** For code that runs when no job can be failed. */
+    /** Like rollBack(), but sends the error to the exception handler. Use it where there is no job to fail. */
     public function rollBackAndReport(): void
     {
         $error = $this->rollBack();
@@ -140,10 +148,11 @@ final class TransactionGuard
         }
     }
 
+    /** Commits the transaction of beginFailedJobsTransaction(), if any. Job calls this after Laravel's fail(). */
     public function afterRecordingFailure(): void
     {
-        $connection = $this->recording;
-        $this->recording = null;
+        $connection = $this->failedJobsConnection;
+        $this->failedJobsConnection = null;
         $connection?->commit();
     }
 
@@ -154,8 +163,8 @@ final class TransactionGuard
     }
 
     /**
-     * PDO also reports a transaction for a PostgreSQL connection that was lost. Laravel replaces that on the next
-     * query.
+     * Whether $pdo is a connected PDO object with an open transaction. PDO also reports one for a lost PostgreSQL
+     * connection. That does not count, because Laravel reconnects on the next query.
      */
     public static function isClientInTransaction(mixed $pdo): bool
     {
@@ -165,8 +174,11 @@ final class TransactionGuard
                 $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
     }
 
-    /** Without autocommit, nothing would commit the row in failed_jobs. No transaction is open at this point. */
-    private function beforeRecordingFailure(Events\JobFailed $event): void
+    /**
+     * Begins a transaction for Laravel's INSERT into failed_jobs if autocommit is off, because nothing else would
+     * commit that row. No transaction is open at this point.
+     */
+    private function beginFailedJobsTransaction(Events\JobFailed $event): void
     {
         if (
             $event->job instanceof Job &&
@@ -177,7 +189,7 @@ final class TransactionGuard
             $pdo = $connection->getPdo();
             if ($pdo instanceof \PDO && !self::autocommits($pdo)) {
                 $connection->beginTransaction();
-                $this->recording = $connection;
+                $this->failedJobsConnection = $connection;
             }
         }
     }
@@ -185,13 +197,13 @@ final class TransactionGuard
     private function rollBackConnection(int|string $name, Connection $connection): void
     {
         if (self::depth($connection) > 0) {
-            $this->uncommitted[] = $name;
+            $this->unreportedRollbacks[] = $name;
         }
         try {
-            $outerDepth = $this->outer[$name] ?? 0;
+            $outerDepth = $this->outerDepths[$name] ?? 0;
             $connection->rollBack($outerDepth);
             if ($outerDepth === 0) {
-                foreach (self::clientsInTransaction($connection) as $pdo) {
+                foreach (self::pdosInTransaction($connection) as $pdo) {
                     $pdo->rollBack();
                 }
             }
@@ -204,20 +216,20 @@ final class TransactionGuard
             $connection->disconnect();
             $worker = $this->app['queue.worker'];
             if ($worker instanceof PoolWorker) {
-                // A new child also restores the session settings that were made during boot.
+                // This makes jobqueue:work replace the process, which also restores the session settings made at boot.
                 $worker->lostConnection = true;
             }
         }
     }
 
-    /** @return array<string, Connection> those with a transaction that is not the caller's */
-    private function openConnections(): array
+    /** @return array<string, Connection> those with a transaction other than an outer one */
+    private function connectionsLeftInTransaction(): array
     {
         return array_filter(
             $this->connections(),
-            fn(Connection $connection, $name) => isset($this->outer[$name])
-                ? self::depth($connection) > $this->outer[$name]
-                : $connection->transactionLevel() > 0 || self::clientsInTransaction($connection),
+            fn(Connection $connection, $name) => isset($this->outerDepths[$name])
+                ? self::depth($connection) > $this->outerDepths[$name]
+                : $connection->transactionLevel() > 0 || self::pdosInTransaction($connection),
             ARRAY_FILTER_USE_BOTH,
         );
     }
@@ -239,11 +251,11 @@ final class TransactionGuard
             return $level;
         }
 
-        return array_filter(self::clientsInTransaction($connection), self::autocommits(...)) ? 1 : 0;
+        return array_filter(self::pdosInTransaction($connection), self::autocommits(...)) ? 1 : 0;
     }
 
     /** @return array<\PDO> */
-    private static function clientsInTransaction(Connection $connection): array
+    private static function pdosInTransaction(Connection $connection): array
     {
         $write = $connection->getRawPdo();
         $read = $connection->getRawReadPdo();

@@ -10,10 +10,10 @@ use Illuminate\Database\SQLiteConnection;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * db:wipe, which migrate:fresh also calls. It empties the database's store too.
+ * Extends db:wipe, which migrate:fresh also calls, to delete the jobs that belong to the database too.
  *
- * Laravel empties an SQLite database by truncating the file. That corrupts an open file in WAL mode, which any file
- * that has held a store is in. This command drops the tables of such a file instead.
+ * Laravel empties an SQLite database by truncating the file. That corrupts an open file in WAL mode, and jobqueue sets
+ * that mode on any file in which it keeps jobs. This command drops the tables of such a file instead.
  *
  * @internal
  */

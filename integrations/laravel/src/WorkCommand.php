@@ -59,15 +59,15 @@ final class WorkCommand extends Base
      */
     public static function supervise(\Closure $run, bool $reload): int
     {
-        $paths = [
+        $watchedPaths = [
             app_path(),
             config_path(),
             base_path('routes'),
             base_path('composer.lock'),
             app()->environmentFilePath(),
         ];
-        $generated = array_values(array_filter([realpath(storage_path()), config('view.compiled')]));
-        $status = $reload ? WorkerInternals::watch($paths, $generated, $run) : $run();
+        $ignoredPaths = array_values(array_filter([realpath(storage_path()), config('view.compiled')]));
+        $status = $reload ? WorkerInternals::watch($watchedPaths, $ignoredPaths, $run) : $run();
 
         return file_exists(base_path()) ? $status : exit($status);
     }
@@ -75,6 +75,7 @@ final class WorkCommand extends Base
     protected function runWorker($connection, $queue, ...$arguments)
     {
         $this->statusLines = null; // Artisan::call() runs this object again, with another output.
+        // A developer's PHP may lack the extension. Laravel's own worker then runs the jobs.
         if (Fallback::isActive($this->laravel)) {
             $this->convertDurations();
             $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
@@ -170,7 +171,7 @@ final class WorkCommand extends Base
             throw new \ValueError("--preload must be auto, true or false, [$preload] given.");
     }
 
-    /** Laravel would read "1h" in its own options as one second. */
+    /** Converts durations such as "1h" to seconds in the inherited options. Laravel would read that as one second. */
     private function convertDurations(): void
     {
         foreach (['backoff', 'delay', 'max-time', 'rest', 'sleep', 'stop-when-empty-for', 'timeout'] as $name) {
@@ -185,13 +186,13 @@ final class WorkCommand extends Base
         }
     }
 
-    /** Laravel compares --memory with all memory in use, but the booted application must not count. */
+    /** Raises --memory by what the booted application uses, so that it limits only the growth after that. */
     protected function gatherWorkerOptions(...$arguments)
     {
         $options = parent::gatherWorkerOptions(...$arguments);
         $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
         $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
-        // A limit that was chosen to act before PHP's own must still do so.
+        // The limit is not raised to memory_limit or beyond, where PHP would abort a job before the worker could stop.
         if ((int) $options->memory > 0 && ($phpLimitMegabytes < 0 || $totalMegabytes < $phpLimitMegabytes)) {
             $options->memory = $totalMegabytes;
         }
@@ -199,18 +200,23 @@ final class WorkCommand extends Base
         return $options;
     }
 
-    /** Laravel needs the answer only with --once. Asking may connect to the cache, which would prevent preloading. */
+    /**
+     * Checks for maintenance mode only with --once, the one case in which Laravel uses this answer. The check may
+     * connect to the cache, and an application with an open connection cannot be forked (see --preload).
+     */
     protected function downForMaintenance(...$arguments)
     {
         return $this->option('once') && parent::downForMaintenance(...$arguments);
     }
 
+    /** Prints a job's status line through StatusLineOutput, which is faster than Laravel's output. */
     protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
     {
         $output = $this->output;
         $this->output = $this->statusLines ??= new StatusLineOutput($this->input, $output);
         if ($status === 'starting' && $job instanceof Job && $job->attempts() > 1 && !$job->onFire) {
-            // Laravel may fail the job without running it again, so the line RUNNING has to wait.
+            // Laravel may fail the job without running it again. The line RUNNING is therefore discarded now, and
+            // printed by a second call when the job really starts.
             $job->onFire = fn(Job $job) => $this->writeOutputForCli($job, $status, ...$arguments);
             $this->output = new StatusLineOutput($this->input, new BufferedOutput());
         }
@@ -221,7 +227,7 @@ final class WorkCommand extends Base
         }
     }
 
-    /** A job that jobqueue has given up on is recorded as a dead job already. */
+    /** Skips a DeadJob: jobqueue itself has failed or cancelled that job, and has already recorded it. */
     protected function logFailedJob(JobFailed $event, ...$arguments)
     {
         if (!($event->job instanceof DeadJob)) {

@@ -51,19 +51,20 @@ final class Fallback
                 self::missingExtension("In the environment [{$this->app->environment()}], this queue connection"),
             );
         }
-        // A store in the application's database would roll back with its transaction. So would a test's store in
-        // memory that stands for it.
-        $store = ($config['dsn'] ?? null) === 'memory:' ? ['dsn' => null] + $config : $config;
-        $afterCommit = !empty($config['after_commit']) || $this->app->make(Store::class)->databaseOf($store) !== null;
+        // With the extension, jobs in the application's database roll back with its transaction. Dispatching after the
+        // commit imitates that. The DSN "memory:" of a test is ignored, so that the setting `store` decides.
+        $storeConfig = ($config['dsn'] ?? null) === 'memory:' ? ['dsn' => null] + $config : $config;
+        $afterCommit =
+            !empty($config['after_commit']) || $this->app->make(Store::class)->databaseOf($storeConfig) !== null;
         if (!extension_loaded('pdo_sqlite')) {
-            $this->createFile();
+            $this->createFileAndNotify(); // Here the file only records that the notice was given.
 
             return new SyncQueue($afterCommit);
         }
 
         return new DatabaseQueue(
             $this->database(),
-            $this->createTable($config),
+            $this->ensureTable($config),
             explode(',', $config['queue'] ?? '')[0] ?: 'default',
             (int) ($config['retry_after'] ?? 90),
             $afterCommit,
@@ -74,7 +75,7 @@ final class Fallback
     public function database(): SQLiteConnection
     {
         if (!$this->database) {
-            $this->createFile();
+            $this->createFileAndNotify();
             $this->database = self::open($this->file() ?? ':memory:');
         }
 
@@ -91,7 +92,7 @@ final class Fallback
         if (!$driver) {
             return;
         }
-        $table = $this->createTable($this->app['config']["queue.connections.$event->connectionName"]);
+        $table = $this->ensureTable($this->app['config']["queue.connections.$event->connectionName"]);
         $moveNext = static function (SQLiteConnection $db) use ($driver, $table): bool {
             $row = $db
                 ->table($table)
@@ -109,10 +110,10 @@ final class Fallback
         do {
             $moved = $this->database()->transaction($moveNext);
         } while ($moved);
-        $this->database = null; // The developer may delete the file.
+        $this->database = null; // Closes the file, because the developer may delete it.
     }
 
-    /** Deletes the jobs, if the store that they are meant for belongs to this database connection. */
+    /** Deletes the jobs that the extension would have kept in this database connection, which has been reset. */
     public function emptyFor(string $database): void
     {
         if (!$this->hasFile()) {
@@ -123,13 +124,16 @@ final class Fallback
                 ($config['driver'] ?? null) === 'jobqueue' &&
                 $this->app->make(Store::class)->databaseOf($config) === $database
             ) {
-                $this->database()->table($this->createTable($config))->delete();
+                $this->database()->table($this->ensureTable($config))->delete();
                 $this->database()->table('failed_jobs')->delete();
             }
         }
     }
 
-    /** Git ignores this directory, and cache:clear keeps the file. A test has no file, so that it starts empty. */
+    /**
+     * Returns the path of the SQLite file, or null in a test, which starts with an empty database in memory. Git
+     * ignores the directory, and cache:clear keeps the file.
+     */
     private function file(): ?string
     {
         return class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests()
@@ -142,8 +146,11 @@ final class Fallback
         return extension_loaded('pdo_sqlite') && file_exists((string) $this->file());
     }
 
-    /** Only the process that creates the file gives the notice, because queue:listen starts one for each poll. */
-    private function createFile(): void
+    /**
+     * Creates the file if it is missing, and then tells the developer that the fallback is in use. A notice in every
+     * process would flood the log, because queue:listen starts one for each poll.
+     */
+    private function createFileAndNotify(): void
     {
         $file = $this->file();
         if ($file === null || file_exists($file)) {
@@ -163,8 +170,11 @@ final class Fallback
         }
     }
 
-    /** Connections with the same store share a table. Returns its name. */
-    private function createTable(#[\SensitiveParameter] array $config): string
+    /**
+     * Creates the table for a connection's jobs if it is missing, and returns its name. Connections that would keep
+     * their jobs in the same place with the extension share a table.
+     */
+    private function ensureTable(#[\SensitiveParameter] array $config): string
     {
         $store = empty($config['dsn']) ? $config['store'] ?? 'database' : $config['dsn'];
         $table = 'jobs_' . hash('crc32b', $store);

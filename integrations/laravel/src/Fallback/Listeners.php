@@ -11,7 +11,8 @@ use JobQueue\Laravel\Settings;
 use Symfony\Component\Process\Process;
 
 /**
- * jobqueue:start and --reload without the extension: one queue:listen for each pool.
+ * Replaces jobqueue:start and `jobqueue:work --reload` if a developer's PHP lacks the extension. It runs one
+ * queue:listen process for each configured pool of workers.
  *
  * @internal
  */
@@ -28,7 +29,7 @@ final class Listeners
         $command->trap(fn() => [SIGINT, SIGTERM, SIGHUP], function () use (&$stopping): void {
             $stopping = true;
         });
-        $processes = collect($pools)->map(self::process(...));
+        $processes = collect($pools)->map(self::createProcess(...));
         foreach ($processes as $name => $process) {
             $command->line("Running queue:listen for the pool [$name].");
             $process->start(fn(string $stream, string $text) => $command->getOutput()->write($text));
@@ -41,7 +42,7 @@ final class Listeners
         return $stopping ? Command::SUCCESS : Command::FAILURE;
     }
 
-    private static function process(array $pool, string $name): Process
+    private static function createProcess(array $pool, string $name): Process
     {
         // A job that reached the timeout would end queue:listen.
         $options = ['name' => $name, 'queue' => $pool['queues'] ?? null, 'timeout' => 0];
