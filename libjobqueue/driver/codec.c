@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the stored state of limits, schedules, batches and steps. An integer has
- * eight big-endian bytes, and a byte string is preceded by its length. After an error a decoder
- * only returns zeros, so callers check `failed` once, at the end.
+ * Encodes and decodes the library's own stored state, such as rate limits and schedules. An integer
+ * has eight big-endian bytes. A byte string is preceded by its length, which is -1 if the string is
+ * absent (has a NULL pointer). After an error a decoder only returns zeros, so callers check
+ * `failed` once, at the end.
  *
- * A record adds a trailer, called the seal, and may have an extension with the fields of a later
- * version (see codec.h):
+ * A record is a sequence of such fields followed by a seal: a version byte and a checksum, which
+ * reveal damage. A later version of the library can add fields in an extension, which this version
+ * skips. The version byte then has the bit HAS_EXTENSION.
  *
  *     fields [| extension | its length] | version | checksum
  */
@@ -35,6 +37,7 @@ void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes)
         jobq__buf_add(out, bytes.p, bytes.n);
 }
 
+/* Writes a job that is to be pushed later. jobq__decode_push must use the same order. */
 void jobq__encode_push(jobq__buf *out, const jobq_push *push)
 {
     const jobq_slice strings[] = {push->id,   push->queue,  push->name, push->header,
@@ -96,6 +99,8 @@ jobq_slice jobq__decode_bytes(jobq__decoder *in)
     return jobq__slice(bytes, bytes ? (size_t)length : 0);
 }
 
+/* Reads the key at which a scan of the key-value store continues, or an absent slice if the scan
+ * starts at the beginning. A key's first byte is its type, which must be `kind`. */
 jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind)
 {
     const jobq_slice key = jobq__decode_bytes(in);
@@ -118,7 +123,7 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
                                    &push_out->header, &push_out->body,  &push_out->unique,
                                    &push_out->group};
 
-    *push_out = (jobq_push){.fresh_id = true};
+    *push_out = (jobq_push){.fresh_id = true}; /* the driver need not check for a duplicate id */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = jobq__decode_bytes(in);
     push_out->version = (int32_t)jobq__decode_int(in);
@@ -145,11 +150,14 @@ static void add_seal(jobq__buf *out, size_t start, uint8_t version)
         jobq__encode_int(out, checksum_of(out->p + start, out->n - start));
 }
 
+/* Turns the fields from offset `start` to the end of `out` into a record. */
 void jobq__record_seal(jobq__buf *out, size_t start)
 {
     add_seal(out, start, JOBQ__RECORD_VERSION);
 }
 
+/* Adds an extension to the record at the end of `out`, which begins at `start`. The extension
+ * overwrites the old seal, and a new seal follows it. */
 void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
 {
     if (out->failed)
@@ -160,7 +168,8 @@ void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
     add_seal(out, start, JOBQ__RECORD_VERSION | HAS_EXTENSION);
 }
 
-/* Returns false if the record is absent or its seal is wrong. */
+/* Verifies a record's seal and locates its fields and its extension. Returns false if the record is
+ * absent, damaged or of an unknown version. */
 static bool split_record(jobq_slice stored, jobq_slice *fields_out, jobq_slice *extension_out)
 {
     const unsigned char *bytes = stored.p;
@@ -204,6 +213,8 @@ jobq_slice jobq__record_extension(jobq_slice stored)
     return extension;
 }
 
+/* Returns a decoder for the record's fields. If the record is absent or damaged, the decoder starts
+ * out failed, and jobq__record_close tells the two cases apart. */
 jobq__decoder jobq__record_open(jobq_slice stored)
 {
     jobq_slice fields, extension;
@@ -213,6 +224,7 @@ jobq__decoder jobq__record_open(jobq_slice stored)
     return jobq__decoder_of(fields);
 }
 
+/* Returns whether decoding succeeded. Unread bytes count as damage. */
 jobq__record_state jobq__record_close(const jobq__decoder *in)
 {
     if (in->is_absent)
@@ -220,6 +232,7 @@ jobq__record_state jobq__record_close(const jobq__decoder *in)
     return in->failed || in->n > 0 ? JOBQ__RECORD_UNREADABLE : JOBQ__RECORD_READABLE;
 }
 
+/* Writes a C string including its NUL, so that decoding it needs no copy. */
 void jobq__encode_text(jobq__buf *out, const char *text)
 {
     jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The binary format in which the library stores the state of limits, schedules, batches and steps.
+ * The binary format in which the library stores its own state, such as rate limits and schedules.
  * Each key, value or message is a sequence of integers and byte strings without field names, so it
  * must be decoded in the order in which it was encoded. Integers have eight bytes and are
  * big-endian, so that keys which contain non-negative integers sort by them.
@@ -18,14 +18,16 @@
 
 #include "driver/driver.h"
 
-/* The internal queue whose keys hold the data that belongs to the whole store. Its name starts with
- * JOBQ__INTERNAL_QUEUE_MARK, and has a comma, which no application's queue has. */
+/* Every stored key belongs to a queue, so data about the whole store is kept under this
+ * pseudo-queue. The first byte hides it from users. The comma, which their queue names cannot
+ * contain, prevents a collision. */
 #define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
 
 void jobq__encode_int(jobq__buf *out, int64_t value);
 /* Writes the length and the bytes. An absent slice (a NULL pointer) is decoded as absent. */
 void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes);
-/* Writes a job that is to be pushed later. Guards and replacement options are not supported. */
+/* Writes a job that is to be pushed later. The fields `guard`, `on_duplicate` and `max_wait_ms` are
+ * not stored. */
 void jobq__encode_push(jobq__buf *out, const jobq_push *push);
 
 /* The unread part of an encoded value. Initialize it with jobq__decoder_of. */
@@ -47,18 +49,19 @@ int64_t jobq__decode_int(jobq__decoder *in);
 /* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
 int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
 jobq_slice jobq__decode_bytes(jobq__decoder *in);
-/* Reads the key at which a scan continues. Fails unless it is absent or begins with `kind`. */
+/* Reads the key at which a scan of the key-value store continues; it may be absent. A key's first
+ * byte is its type. Decoding fails if that is not `kind`. */
 jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind);
 jobq_slice jobq__decode_rest(jobq__decoder *in); /* everything that has not been read */
 void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* Another version makes every record unreadable for older libraries. Prefer an extension. */
+/* Raising the version makes every record unreadable for older libraries. Prefer an extension. */
 enum { JOBQ__RECORD_VERSION = 1, JOBQ__SEAL_SIZE = 9 };
 /* The bound of stored times and counts. Sums of a few of them cannot overflow. */
 #define JOBQ__RECORD_NUMBER_MAX (INT64_C(1) << 52)
-/* Follows the name of a record in a message. */
+/* For error messages, as in: "the schedule " JOBQ__IS_UNREADABLE. */
 #define JOBQ__IS_UNREADABLE "is damaged or was written by a later version"
 
 typedef enum {
@@ -67,7 +70,7 @@ typedef enum {
     JOBQ__RECORD_UNREADABLE /* damaged, or of another format version; it must not be changed */
 } jobq__record_state;
 
-/* Makes a record of the bytes from offset `start` on. See also jobq__txn_sealed. */
+/* Appends a seal that covers the bytes from offset `start` on, which makes them a record. */
 void jobq__record_seal(jobq__buf *out, size_t start);
 /* Adds an extension to the record that starts at offset `start`, which must not have one yet. */
 void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension);

@@ -11,12 +11,13 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { FIRST_INTERVAL_MS = 10 };
+enum { FIRST_INTERVAL_MS = 10, QUOTED_ID_MAX = 128, FINDING_TEXT_MAX = 1000 };
 
 int jobq__error_job_not_found(jobq_slice id)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n, "no job has the id \"%.*s\"",
-                                   (int)(id.n < 128 ? id.n : 128), (const char *)id.p);
+                                   (int)(id.n < QUOTED_ID_MAX ? id.n : QUOTED_ID_MAX),
+                                   (const char *)id.p);
 }
 
 int jobq__error_invalid_cursor(void)
@@ -41,6 +42,8 @@ int jobq__error_wait_failed(const char *driver)
                                   strerror(errno));
 }
 
+/* Returns how long to sleep before the next poll. The caller keeps *interval_ms, initially 0,
+ * between calls. It grows by half each time, up to `max_ms`. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
 {
     const int64_t limit_ms = jobq__max(max_ms, FIRST_INTERVAL_MS);
@@ -50,11 +53,13 @@ int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
     return current_ms;
 }
 
+/* Appends the result of one check to the report of `jobqueue doctor`. `check` (its name) and
+ * `advice` are not copied. */
 int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *check,
                       const char *advice, const char *fmt, ...)
 {
     jobq_finding_record *finding = jobq_batch_alloc(report->out, sizeof(*finding));
-    char text[1001];
+    char text[FINDING_TEXT_MAX + 1];
     va_list args;
 
     if (!finding)

@@ -12,12 +12,14 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__HISTORY_MAX = 10,                 /* history entries retained per job */
+    JOBQ__HISTORY_MAX = 10, /* history entries retained per job */
+    /* The next four apply to the activity log, which holds the dashboard's metrics and recently
+     * completed jobs. */
     JOBQ__ACTIVITY_RETENTION_MS = 86400000, /* a day */
     JOBQ__SUMMARY_RETENTION_MS = 691200000, /* eight days, the longest of any kind of entry */
-    JOBQ__EXPIRED_PER_TRIM = 1000,          /* see trim_activity in interface.h */
-    JOBQ__ENTRIES_PER_POP = 100,            /* see pop_activity */
-    JOBQ__TOP_PRIORITY = 9                  /* the lowest is 0 */
+    JOBQ__EXPIRED_PER_TRIM = 1000,          /* the most expired entries that one call deletes */
+    JOBQ__ENTRIES_PER_POP = 100, /* the most entries that one call of pop_activity takes */
+    JOBQ__TOP_PRIORITY = 9       /* the lowest is 0 */
 };
 
 /* Each sets the error record and returns its code; `driver` is the driver's name. */
@@ -42,9 +44,10 @@ static inline void jobq__keep_earliest(int64_t *earliest_ms, int64_t at_ms)
         *earliest_ms = at_ms;
 }
 
-/* An exchange is one store call that records the outcomes of finished jobs and the list of running
- * jobs, and reserves new jobs. The outcomes and the list must survive a power failure. A
- * reservation alone need not wait for the disk, because losing it only leaves the jobs ready. */
+/* Returns whether the exchange's commit must wait for the disk. An exchange is one store call that
+ * records the outcomes of finished jobs and the list of running jobs, and reserves new jobs. The
+ * outcomes and the list must survive a power failure. A reservation alone need not wait for the
+ * disk, because losing it only leaves the jobs ready. */
 static inline bool jobq__exchange_must_persist(const jobq_exchange *exchange)
 {
     return exchange->settle_count > 0 || exchange->running_count > 0;

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * Parses and formats the cursors with which the SQL drivers list jobs page by page. A cursor is the
- * sort key of a page's last job: its priority rank, time and sequence number, as in
- * "19.1700000000000.42".
+ * sort key of a page's last job: its priority (encoded to sort in ascending order), time and
+ * primary key, as in "19.1700000000000.42".
  *
- * Jobs that are blocked by a limit are sorted by group first, so their cursors end with a colon and
- * the stored group name, as in "19.1700000000000.42:61636d65". That is in hexadecimal digits,
- * because users copy cursors and the name may contain control characters.
+ * Blocked jobs, which wait for a concurrency or rate limit, are sorted first by their group (such
+ * as a customer), so their cursors end with a colon and the stored group name, as in
+ * "19.1700000000000.42:61636d65". That is in hexadecimal digits, because users copy cursors and the
+ * name may contain control characters.
+ *
+ * Every function returns 0 or an error code. Strings are allocated in the listing's output batch.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
@@ -26,6 +29,7 @@ typedef struct {
     int64_t part[JOBQ__CURSOR_PARTS];
 } jobq__cursor;
 
+/* Parses the three numbers of a cursor. A NULL text selects the first page. */
 static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
 {
     const char *p = text.p;
@@ -50,10 +54,10 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
     return 0;
 }
 
-static inline int jobq__cursor_read_group(const char *hex, size_t n, jobq_batch *out,
-                                          jobq_slice *group_out)
+static inline int jobq__cursor_decode_hex_group(const char *hex, size_t n, jobq_batch *out,
+                                                jobq_slice *group_out)
 {
-    unsigned char group[JOBQ_LANE_MAX];
+    unsigned char group[JOBQ_LANE_MAX]; /* the longest stored group name */
 
     if (n == 0 || n % 2 != 0 || n / 2 > sizeof(group))
         return jobq__error_invalid_cursor();
@@ -68,7 +72,8 @@ static inline int jobq__cursor_read_group(const char *hex, size_t n, jobq_batch 
     return group_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Decodes the cursor of a listing. Sets *group_out only if that continues after a blocked job. */
+/* Parses list->after in either form. *group_out is set only for a listing of blocked jobs, and is
+ * left unchanged on its first page. */
 static inline int jobq__cursor_read_with_group(const jobq_list_params *list, jobq__cursor *out,
                                                jobq_slice *group_out)
 {
@@ -86,7 +91,8 @@ static inline int jobq__cursor_read_with_group(const jobq_list_params *list, job
         return rc;
     if (!colon)
         return jobq__error_invalid_cursor();
-    return jobq__cursor_read_group(colon + 1, list->after.n - key_length - 1, list->out, group_out);
+    return jobq__cursor_decode_hex_group(colon + 1, list->after.n - key_length - 1, list->out,
+                                         group_out);
 }
 
 static inline int jobq__cursor_write(const int64_t part[JOBQ__CURSOR_PARTS], jobq_batch *out,
@@ -114,7 +120,8 @@ static inline int jobq__cursor_add_group(jobq_slice *cursor, jobq_slice group, j
     return 0;
 }
 
-/* Sets the cursor of the job that was just added to the listing. */
+/* Formats the sort key `part` as the cursor of the job that was just added to the listing, and also
+ * stores it in list->last. */
 static inline int jobq__cursor_set(const int64_t part[JOBQ__CURSOR_PARTS], jobq_list_params *list)
 {
     jobq_record *job = list->out->last;

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * The store layer, through which the rest of the library calls drivers. It connects on first use
- * and after a fork, validates arguments, and splits batches that exceed the driver's limit. An
+ * and after a fork, validates arguments, and splits requests that exceed the driver's limit. An
  * exchange is one call that stores settlements (the outcomes of finished jobs) and reserves new
  * jobs. If the store rejects a value in an exchange, this layer retries the settlements one by one.
+ *
+ * A store is the database that holds the jobs, and a DSN is its URL. Functions that return int
+ * return 0 or a negative error code unless stated otherwise. This header also declares the small
+ * helpers that all drivers use.
  */
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
@@ -12,7 +16,8 @@
 #include "driver/interface.h"
 #include "util/buf.h"
 
-/* The records that a driver returns, and their memory. A zero-initialized batch is empty. */
+/* The list of jobs or workers that a driver returns, and their memory. A zero-initialized batch is
+ * empty. */
 struct jobq_batch {
     jobq__arena arena;
     jobq_record *first, *last;
@@ -49,10 +54,14 @@ int jobq__store_schema(jobq__store *store);
 /* Pushes the items in chunks of the driver's max_batch. If a chunk fails, earlier chunks stay
  * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
-/* After a failed exchange, JOBQ__UNCONFIRMED is the result of each settlement that is not known to
- * be committed. `settled` is true if there is no such settlement. If the settlements meet a lock
- * (skip_locked), the list of running jobs is not sent, and running_count is set to 0. */
+/* After a failed exchange, this is the result of each settlement that is not known to be
+ * committed. */
 enum { JOBQ__UNCONFIRMED = 1 };
+/* Sets exchange->settled if every settlement has a known result, even if the call fails.
+ *
+ * An exchange can also replace the stored list of the worker's running jobs. If a settlement is
+ * skipped because another transaction has locked its job, that job must stay listed. The new list
+ * is then not sent, and running_count is set to 0. */
 int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange);
 int jobq__store_renew(jobq__store *store, jobq_renewal *params);
 int jobq__store_deregister(jobq__store *store, jobq_slice worker);
@@ -65,13 +74,13 @@ int jobq__store_watch(jobq__store *store, jobq_watch *params);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *params);
 /* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-/* The same with `omits_large` (see JOBQ_LARGE_BYTES). */
+/* The same, but leaves out a body or result of more than JOBQ_LARGE_BYTES. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__store_list(jobq__store *store, jobq_list_params *params);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params); /* splits batches */
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params); /* any number */
 int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params);
 int jobq__store_control(jobq__store *store, jobq_control *params);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params);
@@ -86,12 +95,15 @@ int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *ran
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params);
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params);
-/* Requires a driver whose tx_dialect has `identify`. */
+/* Reads the id of a server's database, to compare it with that of the application's connection.
+ * Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
-int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page); /* optional */
+/* Requires a driver that has this optional operation. */
+int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params);
-/* Each job has an id, a name and a lane, which are followed by a NUL. */
+/* Reads waiting jobs without reserving them. Their ids, names and group names are never absent, and
+ * are NUL-terminated. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit);
 int jobq__store_attachments(jobq__store *store, jobq_attachments *params);

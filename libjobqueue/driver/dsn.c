@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The DSN parser. It does not access the environment, files or the network.
+ * The parser for DSNs, the URLs that name a store. It does not access the environment, files or the
+ * network.
  *
  *     scheme:path?options                                sqlite:queue.db
  *     scheme://[user[:password]@]host[:port][/path]?...  redis://:secret@10.0.0.1:6379/0
@@ -32,7 +33,7 @@ size_t jobq__dsn_scheme_length(const char *dsn)
 }
 
 /* Percent-decodes into the arena and appends a NUL. Returns false if malformed or out of memory. */
-static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
+static bool decode_part(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
 {
     char *text = jobq__arena_copy(arena, p, n);
 
@@ -58,7 +59,9 @@ static void split_user(dsn_parts *parts, const char *p, size_t n)
     }
 }
 
-static void split(const char *dsn, size_t scheme_length, dsn_parts *parts)
+/* Locates the parts of the DSN without validating them. Missing parts stay NULL, and `host` still
+ * includes the port. */
+static void split_dsn(const char *dsn, size_t scheme_length, dsn_parts *parts)
 {
     const char *rest = dsn + scheme_length + 1, *at;
     size_t n = strcspn(rest, "?");
@@ -99,7 +102,8 @@ static bool read_port(const char *p, size_t n, int *port_out)
     return true;
 }
 
-/* Splits off the port and removes IPv6 brackets. A host list is left unchanged. */
+/* Splits off the port and removes IPv6 brackets. A host list is left unchanged. Returns false if
+ * the port or the brackets are invalid. */
 static bool split_port(dsn_parts *parts, int *port_out)
 {
     const char *host = parts->host, *end, *host_end, *port;
@@ -128,14 +132,14 @@ static bool split_port(dsn_parts *parts, int *port_out)
 static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena *arena,
                         jobq_driver_config *config)
 {
-    if (parts->user && !decode(arena, parts->user, parts->user_length, &config->user))
+    if (parts->user && !decode_part(arena, parts->user, parts->user_length, &config->user))
         return dsn_error(scheme, "has a malformed %XX in the user name");
     if (parts->password &&
-        !decode(arena, parts->password, parts->password_length, &config->password))
+        !decode_part(arena, parts->password, parts->password_length, &config->password))
         return dsn_error(scheme, "has a malformed %XX in the password");
-    if (parts->host && !decode(arena, parts->host, parts->host_length, &config->host))
+    if (parts->host && !decode_part(arena, parts->host, parts->host_length, &config->host))
         return dsn_error(scheme, "has a malformed %XX in the host");
-    if (!decode(arena, parts->path, parts->path_length, &config->path))
+    if (!decode_part(arena, parts->path, parts->path_length, &config->path))
         return dsn_error(scheme, "has a malformed %XX in the path");
     return 0;
 }
@@ -144,7 +148,7 @@ typedef int (*option_fn)(void *user_data, const char *name, const char *value, s
 
 /* Detects a mistyped separator, as in "?user=me;password=secret". The password is then part of
  * another option's value, which our messages and those of the server could quote. */
-static bool hides_password(jobq_slice name, const char *value)
+static bool value_contains_password(jobq_slice name, const char *value)
 {
     if (jobq__dsn_is_password_name(name.p, name.n))
         return false;
@@ -154,6 +158,7 @@ static bool hides_password(jobq_slice name, const char *value)
     return false;
 }
 
+/* Decodes one "name=value" and appends it to `options`. */
 static int read_option(const char *p, size_t n, const char *scheme, jobq__arena *arena,
                        jobq__dsn_options *options)
 {
@@ -162,10 +167,10 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
 
     if (!equals || equals == p)
         return dsn_error(scheme, "has an option that is not of the form name=value");
-    if (!decode(arena, p, (size_t)(equals - p), &name) ||
-        !decode(arena, equals + 1, n - (size_t)(equals - p) - 1, &value))
+    if (!decode_part(arena, p, (size_t)(equals - p), &name) ||
+        !decode_part(arena, equals + 1, n - (size_t)(equals - p) - 1, &value))
         return dsn_error(scheme, "has a malformed %XX in an option");
-    if (hides_password(name, value.p))
+    if (value_contains_password(name, value.p))
         return dsn_error(scheme, "has a password in the value of another option: separate the "
                                  "options with \"&\"");
     for (size_t i = 0; i < options->count; i++)
@@ -177,7 +182,8 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
     return 0;
 }
 
-/* Such an option may be the rest of a password that contains an unencoded '&'. */
+/* Returns whether a password option is followed by another option. That could be the rest of a
+ * password with an unencoded '&', as in "?password=ab&c=d", so errors must not quote it. */
 static bool has_option_after_password(const jobq__dsn_options *options)
 {
     for (size_t i = 0; i + 1 < options->count; i++)
@@ -186,11 +192,13 @@ static bool has_option_after_password(const jobq__dsn_options *options)
     return false;
 }
 
+/* Parses the query string, translates the scheme and option names of other libraries to ours, and
+ * passes each resulting option to the callback `option`, unless that is NULL. */
 static int read_query(const char *query, jobq_driver_config *config, jobq__arena *arena,
                       option_fn option, void *user_data)
 {
     jobq__dsn_options options = {.count = 0};
-    bool may_quote;
+    bool is_error_safe_to_show;
     int rc = 0;
 
     while (rc == 0 && query && *query) {
@@ -203,12 +211,12 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
     if (rc < 0)
         return rc;
 
-    may_quote = !has_option_after_password(&options);
+    is_error_safe_to_show = !has_option_after_password(&options);
     rc = jobq__dsn_translate(config, &options);
     for (size_t i = 0; rc == 0 && option && i < options.count; i++)
         rc = option(user_data, options.items[i].name, options.items[i].value,
                     strlen(options.items[i].value));
-    if (rc == 0 || rc == JOBQ_ENOMEM || may_quote)
+    if (rc == 0 || rc == JOBQ_ENOMEM || is_error_safe_to_show)
         return rc;
     return dsn_error(config->scheme,
                      "has an invalid option, which may be part of the password: percent-encode "
@@ -245,7 +253,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     if (scheme_length == 0)
         return jobq__error_config("the DSN has no scheme (allowed: sqlite:FILE, "
                                   "sqlite:///PATH, memory:, SCHEME://HOST/...)");
-    split(dsn, scheme_length, &parts);
+    split_dsn(dsn, scheme_length, &parts);
     parsed.scheme = copy_scheme(dsn, scheme_length, arena);
     if (!parsed.scheme)
         return jobq__error_nomem();

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * DSN handling: parsing (dsn.c), aliases (dsn_alias.c) and masking (dsn_mask.c).
+ * The handling of DSNs, the URLs that name a store: parsing (dsn.c), aliases (dsn_alias.c) and
+ * masking (dsn_mask.c).
  */
 #ifndef JOBQ_DRIVER_DSN_H
 #define JOBQ_DRIVER_DSN_H
@@ -9,7 +10,8 @@
 
 enum { JOBQ__DSN_MAX_OPTIONS = 64 };
 
-/* The decoded query string. Translation may add the options `tls` and `verify`. */
+/* The decoded query string. The two extra items are for `tls` and `verify`, which
+ * jobq__dsn_translate may add. */
 typedef struct {
     jobq_driver_option items[JOBQ__DSN_MAX_OPTIONS + 2];
     size_t count;
@@ -25,8 +27,8 @@ int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options);
 /* Whether the text ends with the name of an option that holds a password. */
 bool jobq__dsn_is_password_name(const char *p, size_t n);
 
-/* Masks a URL that starts anywhere in the string, in place. The string never grows, and the bytes
- * that become unused are zeroed. */
+/* Replaces the passwords with "***" in a URL that starts anywhere in the string, in place. The
+ * string never grows, and the bytes that become unused are zeroed. */
 void jobq__dsn_mask_within(char *text);
 
 #endif

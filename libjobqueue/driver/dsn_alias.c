@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Translates the DSNs of frameworks and hosting providers, so that DATABASE_URL and REDIS_URL work
- * unchanged. doc/reference/dsn.md lists the aliases.
+ * Translates the DSNs (connection URLs) of frameworks and hosting providers, so that DATABASE_URL
+ * and REDIS_URL work unchanged. doc/reference/dsn.md lists the aliases.
  *
  * TLS parameters fail closed: a mode without an equivalent becomes the next stricter one, and
  * unknown values and contradictions are errors.
@@ -19,11 +19,13 @@
 
 enum { SQLITE = 1, REDIS = 2, PGSQL = 4, MYSQL = 8, SERVER = REDIS | PGSQL | MYSQL };
 
+/* Maps the schemes in `names` to our `scheme`. */
 typedef struct {
     int store;
     const char *names; /* separated by spaces */
     const char *scheme;
-    const char *tls_scheme; /* Redis selects TLS by its scheme; NULL: not possible */
+    /* Redis only: the scheme to use if an option asks for TLS, or NULL if there is none. */
+    const char *tls_scheme;
 } scheme_alias;
 
 static const scheme_alias schemes[] = {
@@ -40,21 +42,25 @@ static const scheme_alias schemes[] = {
     {REDIS, "rediss-sentinel rediss+sentinel", "rediss-sentinel", "rediss-sentinel"},
 };
 
+/* What the options say about TLS. On and off are separate bits, so that combining the flags of all
+ * options reveals contradictions. */
 enum { TLS_OFF = 1, TLS_ON = 2, TLS_VERIFY = 4, TLS_NO_VERIFY = 8 };
 
+/* Maps another library's query parameter (`names` and `values`) to our option, or to TLS flags. A
+ * row that has neither discards the parameter. */
 typedef struct {
     int stores;
-    int tls;            /* the TLS_* flags that the parameter implies */
-    const char *names;  /* separated by spaces */
-    const char *values; /* separated by spaces; NULL: any */
-    const char *option; /* the option that it sets; NULL: none */
-    const char *value;  /* NULL: use the parameter's value */
+    int tls;               /* the TLS_* flags that the parameter implies */
+    const char *names;     /* separated by spaces */
+    const char *values;    /* separated by spaces; NULL: any */
+    const char *our_name;  /* the option that it sets; NULL: none */
+    const char *our_value; /* NULL: use the parameter's value */
 } option_alias;
 
-#define MYSQL_MODE "ssl-mode ssl_mode sslmode"
-#define VERIFY_FLAG \
+#define SSL_MODE_NAMES "ssl-mode ssl_mode sslmode"
+#define VERIFY_CERT_NAMES \
     "ssl_verify_cert ssl-verify-server-cert verifyServerCertificate ssl[verify_peer]"
-#define HOST_FLAG "ssl_verify_identity ssl_check_hostname ssl[verify_peer_name]"
+#define VERIFY_HOST_NAMES "ssl_verify_identity ssl_check_hostname ssl[verify_peer_name]"
 
 /* The first row that matches the store, the name and the value applies. */
 static const option_alias aliases[] = {
@@ -87,9 +93,10 @@ static const option_alias aliases[] = {
     {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", TRUE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", FALSE_VALUES, NULL, NULL},
     {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify preferred", NULL, NULL},
-    {MYSQL, TLS_OFF, MYSQL_MODE, "disabled disable", NULL, NULL},
-    {MYSQL, TLS_ON | TLS_NO_VERIFY, MYSQL_MODE, "preferred prefer required require", NULL, NULL},
-    {MYSQL, TLS_ON | TLS_VERIFY, MYSQL_MODE, "verify_ca verify-ca verify_identity verify-full",
+    {MYSQL, TLS_OFF, SSL_MODE_NAMES, "disabled disable", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, SSL_MODE_NAMES, "preferred prefer required require", NULL,
+     NULL},
+    {MYSQL, TLS_ON | TLS_VERIFY, SSL_MODE_NAMES, "verify_ca verify-ca verify_identity verify-full",
      NULL, NULL},
     {MYSQL, TLS_ON | TLS_VERIFY, "sslaccept", "strict", NULL, NULL},
     {MYSQL, TLS_ON | TLS_NO_VERIFY, "sslaccept", "accept_invalid_certs", NULL, NULL},
@@ -98,9 +105,11 @@ static const option_alias aliases[] = {
     {REDIS, TLS_ON | TLS_NO_VERIFY, "ssl_cert_reqs", "none cert_none", NULL, NULL},
     {REDIS, TLS_ON | TLS_VERIFY, "ssl_cert_reqs", "optional cert_optional required cert_required",
      NULL, NULL},
-    {MYSQL | REDIS, TLS_ON | TLS_VERIFY, VERIFY_FLAG " " HOST_FLAG, TRUE_VALUES, NULL, NULL},
-    {MYSQL | REDIS, TLS_ON | TLS_NO_VERIFY, VERIFY_FLAG, FALSE_VALUES, NULL, NULL},
-    {MYSQL | REDIS, TLS_ON, HOST_FLAG, FALSE_VALUES, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_VERIFY, VERIFY_CERT_NAMES " " VERIFY_HOST_NAMES, TRUE_VALUES, NULL,
+     NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_NO_VERIFY, VERIFY_CERT_NAMES, FALSE_VALUES, NULL, NULL},
+    /* We cannot skip only the check of the host name, so verification stays on. */
+    {MYSQL | REDIS, TLS_ON, VERIFY_HOST_NAMES, FALSE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-ca ssl_ca sslca ssl_ca_certs ssl[cafile]", NULL, "ca", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-cert ssl_cert ssl_certfile ssl[local_cert]", NULL, "cert", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-key ssl_key ssl_keyfile ssl[local_pk]", NULL, "key", NULL},
@@ -113,7 +122,7 @@ typedef struct {
     int tls; /* TLS_* of all parameters */
 } translation;
 
-/* Ignores case. */
+/* Searches a space-separated list, ignoring case. */
 static bool list_contains(const char *list, const char *item)
 {
     while (*list) {
@@ -126,7 +135,8 @@ static bool list_contains(const char *list, const char *item)
     return false;
 }
 
-/* SQLAlchemy appends its client library (postgresql+psycopg); Celery prepends db+ or sqla+. */
+/* Returns the row of `schemes` for a scheme, or NULL. Ignores the client library that SQLAlchemy
+ * appends (postgresql+psycopg), and the db+ or sqla+ that Celery prepends. */
 static const scheme_alias *find_scheme(const char *name)
 {
     const bool has_prefix = strncmp(name, "db+", 3) == 0 || strncmp(name, "sqla+", 5) == 0;
@@ -153,6 +163,8 @@ static int conflict_error(const translation *state, const char *option)
                               state->config->scheme, option);
 }
 
+/* Adds a translated option, and fails if it already has another value. `user` and `password`
+ * instead override the credentials before the host. */
 static int add_option(translation *state, const char *name, const char *value)
 {
     jobq__dsn_options *options = &state->options;
@@ -174,7 +186,8 @@ static int add_option(translation *state, const char *name, const char *value)
     return 0;
 }
 
-/* An option without an alias is kept. One whose name has aliases must have one of their values. */
+/* Applies the first matching row of `aliases`. If no row has the name, the option is kept
+ * unchanged. If some have the name but none has the value, the error lists the allowed values. */
 static int translate_option(translation *state, const char *name, const char *value)
 {
     char allowed[256] = "";
@@ -187,9 +200,9 @@ static int translate_option(translation *state, const char *name, const char *va
             continue;
         if (!alias->values || list_contains(alias->values, value)) {
             state->tls |= alias->tls;
-            if (!alias->option)
+            if (!alias->our_name)
                 return 0;
-            return add_option(state, alias->option, alias->value ? alias->value : value);
+            return add_option(state, alias->our_name, alias->our_value ? alias->our_value : value);
         }
         jobq__format(allowed + used, sizeof(allowed) - used, " %s", alias->values);
     }
@@ -199,20 +212,23 @@ static int translate_option(translation *state, const char *name, const char *va
                               allowed);
 }
 
+/* Expresses the collected TLS flags in our terms: the option `tls` for MySQL, and the scheme for
+ * Redis. */
 static int apply_tls(translation *state)
 {
     const scheme_alias *scheme = state->scheme;
-    const bool required = (state->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
+    const bool uses_tls = (state->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
     int rc = 0;
 
-    if (required && (state->tls & TLS_OFF))
+    if (uses_tls && (state->tls & TLS_OFF))
         return conflict_error(state, "tls");
     if (scheme->store == MYSQL)
-        rc = add_option(state, "tls", required ? "on" : "off");
-    else if (required && scheme->tls_scheme)
+        rc = add_option(state, "tls", uses_tls ? "on" : "off");
+    else if (uses_tls && scheme->tls_scheme)
         state->config->scheme = scheme->tls_scheme;
-    else if (required)
+    else if (uses_tls)
         rc = jobq__error_config("the %s DSN cannot use TLS; use rediss://", scheme->scheme);
+    /* A request to verify wins. A request not to verify only changes the default. */
     if (state->tls & TLS_VERIFY)
         return rc ? rc : add_option(state, "verify", "true");
     state->config->verify = !(state->tls & TLS_NO_VERIFY);
@@ -229,14 +245,16 @@ int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options)
     if (!state.scheme)
         return 0;
 
-    /* In Doctrine and SQLAlchemy, three slashes start a relative path and four an absolute one. */
+    /* In Doctrine and SQLAlchemy, three slashes start a relative path and four an absolute one.
+     * Their schemes, such as pdo-sqlite, therefore lose one slash. Our own scheme does not. */
     if (state.scheme->store == SQLITE && strcmp(config->scheme, "sqlite") != 0 && config->host.p &&
         config->path.n > 0)
         config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
     config->scheme = state.scheme->scheme;
     for (size_t i = 0; i < options->count && rc == 0; i++)
         rc = translate_option(&state, options->items[i].name, options->items[i].value);
-    /* redis://SECRET@host, as in Symfony and redis-cli */
+    /* In redis://SECRET@host, the apparent user name is the password, as in Symfony and redis-cli.
+     * A user name that an option has set in the meantime is kept. */
     if (state.scheme->store == REDIS && url_user.n && !config->password.p) {
         config->password = url_user;
         if (config->user.p == url_user.p)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Masks the passwords in a DSN. The input may be malformed, typically because a password is not
- * percent-encoded, so this does not use the parser and masks too much when in doubt.
+ * Masks the passwords in a DSN (a connection URL). The input may be malformed, typically because a
+ * password is not percent-encoded, so this does not use the parser and masks too much when in
+ * doubt.
  *
  * Two passes mark the secret characters in an array of flags, one for parameters and one for the
  * credentials before the host. Each run of marked characters then becomes "***":
@@ -17,8 +18,9 @@
 #include "util/process.h"
 #include "util/str.h"
 
-/* A name that contains "%" counts as secret, because it could be an encoded form of any name. */
-static bool is_secret_name(const char *p, size_t n)
+/* Returns whether a parameter's value should be masked. A name that contains "%" counts, because it
+ * could be an encoded form of any name. */
+static bool may_be_secret_name(const char *p, size_t n)
 {
     static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
 
@@ -28,6 +30,8 @@ static bool is_secret_name(const char *p, size_t n)
     return false;
 }
 
+/* Returns whether the text ends with the name of a password option. The parser rejects DSNs based
+ * on this, so it is narrower than may_be_secret_name. */
 bool jobq__dsn_is_password_name(const char *p, size_t n)
 {
     static const char *const suffixes[] = {"password", "passwd", "pass", "pwd",
@@ -49,7 +53,7 @@ bool jobq__dsn_is_password_name(const char *p, size_t n)
 static void mark_parameters(const char *dsn, bool *is_secret)
 {
     for (size_t i = 0, name_at = 0; dsn[i]; i++) {
-        if (dsn[i] == '=' && is_secret_name(dsn + name_at, i - name_at)) {
+        if (dsn[i] == '=' && may_be_secret_name(dsn + name_at, i - name_at)) {
             const bool in_query = name_at > 0 && strchr("?&", dsn[name_at - 1]);
 
             /* In a URL, the text before the first separator is not a parameter's name. */
@@ -61,8 +65,10 @@ static void mark_parameters(const char *dsn, bool *is_secret)
     }
 }
 
-/* Returns the '@' that ends the credentials, or NULL. This is the last '@' in the DSN. If the DSN
- * has a path, an '@' in the query parameter user or password does not count. */
+/* Returns the '@' that ends the credentials, or NULL. An unencoded password can contain '@' and
+ * '?', so this is the last '@', even if it seems to be in the query string. The exception is a DSN
+ * such as "host/db?user=me@example.com": after a path, an '@' in `user` or `password` is taken to
+ * be part of that value. */
 static const char *find_credentials_end(const char *start)
 {
     const size_t before_query = strcspn(start, "?");
@@ -81,6 +87,7 @@ static const char *find_credentials_end(const char *start)
     return end;
 }
 
+/* Marks the password in "user:password@host". */
 static void mark_credentials(const char *dsn, bool *is_secret)
 {
     const size_t scheme_length = jobq__dsn_scheme_length(dsn);
@@ -121,6 +128,8 @@ const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
     return masked;
 }
 
+/* Masks a URL in a longer text, such as "--dsn=redis://...", in place. The text cannot grow, so its
+ * end is cut off if "***" is longer than the password. */
 void jobq__dsn_mask_within(char *text)
 {
     char *dsn = strstr(text, "://");
@@ -130,6 +139,7 @@ void jobq__dsn_mask_within(char *text)
 
     if (!dsn)
         return;
+    /* Go back to the start of the scheme. */
     while (dsn > text && jobq__dsn_scheme_length(dsn - 1) > 0)
         dsn--;
     length = strlen(dsn);

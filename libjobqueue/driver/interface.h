@@ -3,12 +3,13 @@
  * The interface that a store driver implements. doc/internals/driver-contract.md specifies the
  * guarantees of each operation, and tests/contract/ verifies them.
  *
- * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
- * bytes. It retries only transient store errors such as deadlocks. The store layer
- * (driver/store_ops.c) validates arguments and sizes before it calls the driver.
+ * A store is the database that holds the jobs, and the core is the rest of the library. A driver
+ * contains no policy. It does not count tries, and it treats headers and bodies as opaque bytes. It
+ * retries only transient store errors such as deadlocks. The store layer (driver/store_ops.c)
+ * validates arguments and sizes before it calls the driver.
  *
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
- * batch. A slice is "absent" if its pointer is NULL.
+ * jobq_batch, a result list with its own memory. A slice is "absent" if its pointer is NULL.
  *
  * Start with jobq_driver at the end of this file, which lists the operations. The other types are
  * their parameters. They use these terms (see also doc/reference/glossary.md):
@@ -19,8 +20,11 @@
  * - The coordinator is the part of the library that applies limits, fires schedules and advances
  *   flows (chains and batches). Each of its runs, a round, takes a queue's lock, the claim, and
  *   processes the queue's journal, a log of job events.
- * - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
- * - Attachments are a job's key-value pairs, which hold its step results and signals.
+ * - A group is a name, such as a customer's, by which limits count jobs. A job that has one is
+ *   blocked until the coordinator admits it, that is, lets it run. An arrival is a journal entry
+ *   that counts a group's newly blocked jobs.
+ * - Attachments are a job's key-value pairs, which hold the results of its steps (parts of a
+ *   handler that a retry does not repeat) and the signals (messages) that were sent to it.
  * - A view is a queue handle that writes through the application's own database connection.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_H
@@ -40,8 +44,8 @@ typedef struct {
     int64_t suspensions; /* runs that ended to wait for a time, a signal or child jobs */
     int64_t stalls;  /* consecutive deliveries that were cut short without using a try of the job */
     int64_t snoozes; /* times postponed because no handler was registered */
-    /* The elapsed part of unknown_handler_timeout is snoozed_for_ms, plus the store time since
-     * snoozed_since_ms. The latter is 0 while the timeout is not running. */
+    /* A stopwatch for the option unknown_handler_timeout. snoozed_since_ms is when it was last
+     * started, or 0 while it is stopped. snoozed_for_ms is the time that it had measured before. */
     int64_t snoozed_since_ms, snoozed_for_ms;
 } jobq_counters;
 
@@ -52,14 +56,17 @@ enum {
     JOBQ_ADMISSION_ORDERED = 2,      /* the job keeps its turn while it waits for a retry */
     JOBQ_ADMISSION_RATE_LIMITED = 4, /* opaque to drivers: the admission is good for one start */
     JOBQ_ADMISSION_STARTED = 8,      /* set by JOBQ_OP_STARTED */
-    /* The only flag that a blocked job can have; see jobq_move. Like any other, it makes the
-     * removal or replacement of the job write a journal entry. */
+    /* The job is still blocked, and holds up the jobs behind it. Removing or replacing a job that
+     * has any flag writes a journal entry, so this flag lets the coordinator learn when it is
+     * gone. */
     JOBQ_ADMISSION_WATCHED = 16
 };
 
-/* A stored job's `group` is its lane: the group that it was pushed with, optionally followed by
- * this byte and a suffix of printable ASCII. To a driver, each lane is a group of its own, except
- * that a manual retry removes the suffix, and that listing a group includes all of its lanes. */
+/* If a pause or limit applies to only some jobs of a group, they wait in a separate list, a lane. A
+ * stored job's `group` field holds the name of its lane: the group that it was pushed with,
+ * optionally followed by this byte and a suffix of printable ASCII. To a driver, each lane is a
+ * group of its own, except that a manual retry removes the suffix, and that listing a group
+ * includes all of its lanes. */
 enum { JOBQ_LANE_SEPARATOR = 2 };
 
 /* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does
@@ -74,7 +81,8 @@ enum { JOBQ_UNIQUE_NONE, JOBQ_UNIQUE_OWNER, JOBQ_UNIQUE_SUCCESSOR };
 /* With `omits_large`, find and list leave out a body, and a done job's result, above this size. */
 enum { JOBQ_LARGE_BYTES = 4096 };
 
-/* A job as read from a store. `state` is a jobq_state. */
+/* A job as read from a store. `state` is a jobq_state, and `reason` says why a job is dead. Drivers
+ * leave the fields marked "core only" zero. */
 typedef struct jobq_record {
     struct jobq_record *next;
     jobq_slice id, queue, name, header, body, unique;
@@ -92,11 +100,11 @@ typedef struct jobq_record {
     uint8_t admission;  /* JOBQ_ADMISSION_* */
     bool journaled;     /* see jobq_push */
     bool tracked;       /* see jobq_push */
-    uint8_t flow_check; /* used by the core; drivers leave it 0 */
+    uint8_t flow_check; /* core only: whether the job's flow lets it start */
     int64_t dedup_ms;   /* see jobq_push */
-    const struct jobq__hold *hold; /* used by the core; drivers leave it NULL */
-    jobq_slice arguments;          /* of a completed job's summary; drivers leave it absent */
-    size_t former_bytes;           /* likewise: the size of the body that it had */
+    const struct jobq__hold *hold; /* core only: set if a pause or limit keeps it from starting */
+    jobq_slice arguments;          /* core only: the arguments kept in a completed job's summary */
+    size_t former_bytes;           /* core only: the size of that job's deleted body */
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
     size_t omitted_bytes;     /* the size of the body if `omits_large` has left it out, or 0 */
@@ -110,10 +118,11 @@ typedef struct jobq_record {
     bool goes_first;   /* list only: the job is blocked, and ahead of the rest of its group */
     /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
-    /* May also be true if all of them were deleted. Also set with keys_only, and by exchange at
-     * least if the job had attachments when its previous delivery ended. */
+    /* Whether the job may have attachments; it can stay true after all of them were deleted. Unlike
+     * its neighbours, this field is also set with keys_only, and by exchange. An exchange need only
+     * consider the attachments that existed when the job's previous delivery ended. */
     bool has_attachments;
-    jobq_slice awaited; /* see jobq_attachments */
+    jobq_slice awaited; /* the attachment key for which the job waits */
     /* Used only by restore: */
     const jobq_kv *attachments;
     size_t attachment_count;
@@ -162,11 +171,12 @@ typedef struct jobq_push {
     const jobq_statement *guard;
     /* The id was generated for this push, so the driver may skip the duplicate check. */
     bool fresh_id;
-    bool idempotent; /* used by the core */
-    /* tx_statement only: if present, the push must lock nothing and report JOBQ_PUSH_STORED with
-     * its own id, whatever the capacity. A server appends this message to the queue's journal
-     * instead of storing the job (see jobq_tx_dialect.message_add), and gets no other push with a
-     * unique key. */
+    bool idempotent; /* core only: an existing id is not an error */
+    /* tx_statement only. A search for duplicates would lock rows until the application commits. To
+     * avoid that, the core encodes the push as this message, which a database server appends to the
+     * queue's journal instead of storing the job. The coordinator applies it later. Such a push
+     * must lock nothing and report JOBQ_PUSH_STORED with its own id, whatever the capacity. On a
+     * server, every push with a unique key has this message. */
     jobq_slice deferred;
     jobq_slice group;     /* absent = none. A job in a group is blocked until it is admitted. */
     bool journaled;       /* report the job's end in the queue's journal (jobq_job_event) */
@@ -187,6 +197,7 @@ typedef struct jobq_push {
 
 /* ---- cancellation and control ---------------------------------------------------------------- */
 
+/* A soft request asks a running handler to stop. A hard one interrupts it. */
 enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
 
 /* Cancels a job. A waiting job becomes dead with the given reason. For a reserved job, the request
@@ -224,7 +235,7 @@ typedef struct {
     int action;       /* JOBQ_CONTROL_* */
     jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
-    jobq_slice attribution; /* PAUSE: opaque bytes to keep with it, or absent */
+    jobq_slice attribution; /* PAUSE: who paused and why (opaque), or absent */
     jobq_batch *out;
     /* Output: */
     jobq_pause *pauses;      /* unexpired pauses, allocated in the batch */
@@ -274,14 +285,14 @@ typedef struct {
     int result;
 } jobq_settlement;
 
-/* The flags that the coordinator stores for a queue. */
+/* The flags that the coordinator stores for a queue. Drivers interpret only the first. */
 enum {
     JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
-    JOBQ_QUEUE_LIMITED = 2,      /* opaque to drivers: jobs without a group need an admission too */
-    JOBQ_QUEUE_SELECTIVE = 4, /* likewise: fetched jobs must be compared with the queue's rules */
-    JOBQ_QUEUE_HAS_ADMITTED = 8, /* likewise: admitted jobs are ready or reserved */
-    /* Likewise: the remaining bits are the `min_priority` for which a round has nothing left to do
-     * (orchestration/coordinator/demand.h), or 0. */
+    JOBQ_QUEUE_LIMITED = 2,      /* jobs without a group need an admission too */
+    JOBQ_QUEUE_SELECTIVE = 4,    /* some pauses or limits apply only to certain jobs */
+    JOBQ_QUEUE_HAS_ADMITTED = 8, /* admitted jobs are ready or reserved */
+    /* Not a flag: the bits from this position up hold a priority, or 0. All admitted jobs have at
+     * least that priority, and all that could still be admitted have less. */
     JOBQ_QUEUE_PRIORITY_SHIFT = 4
 };
 
@@ -326,7 +337,7 @@ typedef struct {
     bool running_stored;
     int64_t now_ms;      /* store clock */
     int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
-    /* changes with each pause, resume, restart and cancel request */
+    /* Changes with each pause, resume, restart and cancel request, so that workers notice them. */
     int64_t control_version;
     bool settled;    /* after an error: whether the settlements were committed anyway */
     bool found_lock; /* see skip_locked */
@@ -454,8 +465,9 @@ typedef struct {
 } jobq_capacity_params;
 
 /* An entry of the activity log, in which workers record what they have done (core/activity.h). It
- * is identified by its kind, queue, time and label. Adding an entry that exists adds the sums,
- * keeps the greater peak and replaces the data. No slice is absent. */
+ * is identified by its kind, queue, time and label. The kind determines what its numbers mean. Its
+ * weight is what it counts towards the limits on reading and keeping entries. Adding an entry that
+ * exists adds the sums, keeps the greater peak and replaces the data. No slice is absent. */
 enum { JOBQ_ACTIVITY_SUMS = 4 };
 /* The only kind that a driver knows: `queues` lists a queue for as long as it has such entries. */
 enum { JOBQ_ACTIVITY_METRICS = 3 };
@@ -483,8 +495,10 @@ typedef struct {
 typedef struct {
     int64_t ready, delayed, blocked, reserved, dead, capacity;
     int64_t cancelled; /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
-    /* The ready, delayed and blocked jobs that await no attachment, and that have failures or
-     * crashes, or else are delayed with an error, suspensions and no releases. */
+    /* The jobs that wait for another try, and not for an attachment. There are two cases:
+     * - The job is ready, delayed or blocked, and has failures or crashes.
+     * - The job is delayed, and has an error, suspensions and no releases. That combination means
+     *   that one of its steps will be retried. */
     int64_t retrying;
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
@@ -503,8 +517,9 @@ typedef struct {
     jobq_slice queue;
     int part; /* JOBQ_BACKLOG_* */
     int64_t limit;
-    /* The position after which the page starts, initially -1 and an empty lane. The driver moves it
-     * to the page's last job, and allocates the lane in `out`. */
+    /* The sort key (lane, encoded priority, due time, primary key) after which the page starts,
+     * initially -1 and an empty lane. The driver moves it to the page's last job, and allocates the
+     * lane in `out`. */
     int64_t rank, time, seq;
     jobq_slice lane;
     jobq_batch *out;
@@ -546,8 +561,8 @@ typedef struct {
     int *results;
 } jobq_update_params;
 
-/* Makes waiting or dead jobs of one queue jobs of another, each atomically and in the given order.
- * The capacity of the target is not checked. doc/internals/driver-contract.md has the details. */
+/* Moves waiting or dead jobs to another queue, each atomically and in the given order. The capacity
+ * of the target is not checked. doc/internals/driver-contract.md has the details. */
 typedef struct {
     jobq_slice source, target; /* they differ, and neither is internal */
     bool dead;                 /* act on dead jobs instead of waiting ones */
@@ -569,7 +584,8 @@ typedef struct {
 typedef struct {
     jobq_slice queue;
     size_t limit;
-    /* Leave the jobs that have attachments. If the queue has one, any other job may be left too. */
+    /* Do not delete jobs that have attachments. If the queue has one, the driver may leave any
+     * other job too. */
     bool keeps_attached;
     /* Output: */
     size_t cleared;
@@ -611,7 +627,7 @@ typedef struct {
 typedef struct {
     int64_t id;             /* differs between databases and servers; 0 if it is not known yet */
     int64_t version;        /* of the schema */
-    bool has_push_function; /* for the driver's own use */
+    bool has_push_function; /* MySQL: pushes can use its stored function */
 } jobq_database;
 
 /* Builds a statement that pushes a job or completes a reserved one. The application executes it in
@@ -628,9 +644,10 @@ typedef struct {
     jobq_statement statement; /* output, allocated in the batch */
 } jobq_tx_params;
 
-/* The other statements that create a flow through the application's connection
- * (core/client/view.c). Each uses its parameters once and in the listed order. None may lock a row
- * that another producer or a worker needs. */
+/* The SQL with which a view creates flows and sends signals through the application's connection
+ * (core/client/view.c). A statement's comment lists its parameters before the semicolon. It uses
+ * each of them once and in that order. None may lock a row that another producer or a worker
+ * needs. */
 typedef struct {
     int default_port;
     bool sends_hex; /* binary parameters are text of the form \x00ff */
@@ -645,7 +662,7 @@ typedef struct {
     const char *key_get_latest; /* the same after key_swap, whatever the transaction's snapshot */
     const char *keys_add;       /* an INSERT, to which a list of keys_add_row is appended */
     const char *keys_add_row;   /* queue, key, value */
-    const char *key_swap;       /* queue, key, value, expected; see jobq__view_swap_key */
+    const char *key_swap;       /* queue, key, value, expected; a compare-and-swap */
     /* queue, id or NULL, data; sets `mark` to the current time, and wakes a worker after the
      * commit */
     const char *message_add;
@@ -656,7 +673,8 @@ typedef struct {
     /* The application's transaction blocks all other writers, including the store's own connection.
      * tx_statement must then work without a handle, and the remaining fields are required. */
     bool has_single_writer;
-    const char *savepoint, *undo, *release; /* these also work outside a transaction */
+    /* SAVEPOINT, ROLLBACK TO and RELEASE. They also work outside a transaction. */
+    const char *savepoint, *undo, *release;
     const char *lock;                       /* waits for the write lock */
     const char *empty_begin, *empty_commit; /* the first fails if a transaction is open */
     const char *queue_add;                  /* queue; creates it unless it exists */
@@ -722,8 +740,9 @@ typedef struct {
     uint8_t event, reason; /* CHANGE: a jobq_job_event, and the reason of JOBQ_JOB_EVENT_DEAD */
     jobq_slice group;      /* absent for a message, and for a job without a group */
     int64_t count;
-    /* A message from jobq_tx_dialect.message_add also has `mark`, and may have `id`. */
-    int64_t mark;          /* SHORTFALL: copied from the admission */
+    /* SHORTFALL: copied from the admission. A message from jobq_tx_dialect.message_add has the time
+     * at which it was written here, and may also have `id`. */
+    int64_t mark;
     jobq_slice id, header; /* CHANGE with an event: the job's id and header */
     jobq_slice data;
 } jobq_journal_entry;
@@ -816,8 +835,8 @@ enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
 
 /* When a commit waits for replicas. Drivers whose server decides that ignore it. */
 enum {
-    JOBQ_REPLICAS_LIKE_PUSH, /* if a push would */
-    JOBQ_REPLICAS_NO_WAIT,   /* a failover that loses the commit also restores its causes */
+    JOBQ_REPLICAS_LIKE_PUSH, /* whenever a push would wait */
+    JOBQ_REPLICAS_NO_WAIT,   /* never: if a failover loses the commit, its work is repeated */
     /* Later commits to other queues depend on this commit. If pushes wait for replicas, and a
      * failover could lose this commit but keep the later ones, the driver waits briefly for the
      * replicas. It sets `unreplicated` if they do not confirm the commit. */

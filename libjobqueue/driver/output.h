@@ -9,15 +9,16 @@
 
 #include "driver/driver.h"
 
-/* Returns the id of the database in which a push statement must run, or NULL for any. */
+/* Returns the id of the store's database as a parameter, with which a push statement checks that
+ * the application runs it in the right database. SQL NULL skips that check. */
 static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
 {
     return request->database
                ? (jobq_param){.type = JOBQ_PARAM_INT, .integer = request->database->id}
                : (jobq_param){.type = JOBQ_PARAM_NULL};
 }
-/* Encodes bytes as "\x..." in the batch. An absent slice becomes NULL. Sets *out_of_memory if the
- * allocation fails. */
+/* Encodes bytes as "\x..." in the batch. A NULL pointer becomes SQL NULL. Sets *out_of_memory if
+ * the allocation fails. */
 jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory);
 /* Copies the SQL and its parameters into request->statement. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,

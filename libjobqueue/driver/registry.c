@@ -35,7 +35,8 @@ static const jobq_driver *const drivers[] = {
     NULL,
 };
 
-/* Why a driver was not built. Only builds that use configure record the reason. */
+/* Why a driver was not built. Only builds that use configure record the reason. In the message, the
+ * name of the dependency follows each text. */
 enum { UNSPECIFIED, NOT_FOUND, DISABLED };
 static const char *const reasons[] = {
     [UNSPECIFIED] = "it was disabled, or the build did not find ",
@@ -43,6 +44,7 @@ static const char *const reasons[] = {
     [DISABLED] = "it was disabled with configure --without-...; it needs ",
 };
 
+enum { SQLITE_BIT = 1, REDIS_BIT = 2, PGSQL_BIT = 4, MYSQL_BIT = 8 };
 #ifdef JOBQ_LEFT_OUT /* configure.ac sets one bit per driver disabled with --without-NAME */
 #define REASON(bit) (JOBQ_LEFT_OUT & (bit) ? DISABLED : NOT_FOUND)
 #else
@@ -54,11 +56,11 @@ static const struct {
     const char *name, *schemes, *dependency;
     int reason;
 } optional_drivers[] = {
-    {"sqlite", "sqlite memory", "SQLite (Debian: libsqlite3-dev)", REASON(1)},
+    {"sqlite", "sqlite memory", "SQLite (Debian: libsqlite3-dev)", REASON(SQLITE_BIT)},
     {"redis", "redis rediss redis+unix redis-sentinel rediss-sentinel redis-cluster rediss-cluster",
-     "hiredis, OpenSSL and zlib (Debian: libhiredis-dev libssl-dev zlib1g-dev)", REASON(2)},
-    {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
-    {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
+     "hiredis, OpenSSL and zlib (Debian: libhiredis-dev libssl-dev zlib1g-dev)", REASON(REDIS_BIT)},
+    {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(PGSQL_BIT)},
+    {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(MYSQL_BIT)},
 };
 
 const char *jobq_driver_name(size_t i)
@@ -78,6 +80,7 @@ static const char *scheme_at(void *user_data, size_t i)
     return i < JOBQ_ARRAY_LENGTH(all) ? all[i] : NULL;
 }
 
+/* Writes the names of the built-in drivers, separated by commas, or "none". */
 void jobq__driver_list(char *out, size_t size)
 {
     size_t used = 0;
@@ -109,6 +112,7 @@ static int unknown_scheme_error(const char *scheme, size_t n)
     return jobq__error_config("unknown store \"%s\" in the DSN (built in: %s)", name, driver_names);
 }
 
+/* Returns the driver for a DSN's scheme, or NULL with the last error set. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 {
     for (size_t i = 0; drivers[i]; i++)

@@ -6,6 +6,10 @@
  * - A "check" fails the call if the reply contradicts the request.
  * - A "sanitize" function forces the fields of each record into their valid ranges, so that one
  *   damaged job does not fail a call that also returns healthy ones.
+ *
+ * Each queue also has a journal, a log of job events from which the library applies limits. Its
+ * "arrivals" are the entries that count the jobs that have begun to wait for a limit. A job's
+ * "admission" flags say that it has passed its limits.
  */
 #include "driver/reply_check.h"
 
@@ -38,7 +42,8 @@ int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, 
     return 0;
 }
 
-/* Callers remove the range's prefix from a key without checking that it is there. */
+/* Checks the result of a scan of the key-value store. Its callers remove the range's common prefix
+ * from each key, so a key outside the range could make them read out of bounds. */
 static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
 {
     if (range->count > range->limit)
@@ -53,6 +58,8 @@ static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
     return 0;
 }
 
+/* Checks a read of a queue's keys and journal. If `busy` is set, another process had locked them,
+ * and nothing was read. */
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read)
 {
     int rc = jobq__reply_check_clock(driver, read->now_ms);
@@ -65,6 +72,8 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
     return rc;
 }
 
+/* Checks a read of waiting jobs. A range can ask for the jobs of one lane, which is a list of jobs
+ * that wait for the same limits. */
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
 {
     for (size_t i = 0; i < peek->range_count; i++) {
@@ -83,6 +92,8 @@ int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
     return 0;
 }
 
+/* Checks a reply with a job's attachments (its stored key-value pairs). The three error codes are
+ * valid answers that carry no data. */
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply)
 {
     if (reply->result == JOBQ_ELEASE || reply->result == JOBQ_EEXISTS ||
@@ -104,6 +115,7 @@ int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachme
 /* ---- sanitizing ------------------------------------------------------------------------------ */
 
 enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255 };
+enum { QUEUE_MAX_BYTES = 129 }; /* includes the prefix byte of an internal queue */
 enum { ADMISSION_FLAGS = 2 * JOBQ_ADMISSION_WATCHED - 1 }; /* all bits up to the highest flag */
 #define LAST_TIME_MS INT64_C(253402128000000) /* 9999-12-30, which is valid in every time zone */
 
@@ -149,6 +161,7 @@ static bool sanitize_text(jobq_batch *batch, jobq_slice *text, size_t max)
     return true;
 }
 
+/* Like sanitize_text, but also replaces an empty string with "?". */
 static bool sanitize_name(jobq_batch *batch, jobq_slice *name, size_t max)
 {
     if (name->p && name->n == 0)
@@ -189,15 +202,16 @@ static void sanitize_job_numbers(jobq_record *job)
     job->admission &= ADMISSION_FLAGS;
 }
 
-int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state)
+/* Sanitizes `job` and the jobs that follow it in the batch. */
+int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallback_state)
 {
     for (; job; job = job->next) {
         sanitize_job_numbers(job);
         if (job->state >= JOBQ_STATES)
-            job->state = state;
+            job->state = fallback_state;
         truncate_bytes(&job->group, JOBQ_LANE_MAX);
         if (!sanitize_name(batch, &job->id, ID_MAX_BYTES) ||
-            !sanitize_name(batch, &job->queue, ID_MAX_BYTES + 1) ||
+            !sanitize_name(batch, &job->queue, QUEUE_MAX_BYTES) ||
             !sanitize_name(batch, &job->name, NAME_MAX_BYTES) ||
             !sanitize_name(batch, &job->reserved_by, ID_MAX_BYTES))
             return jobq__error_nomem();
@@ -212,6 +226,7 @@ static bool sanitize_peeked_job(jobq_batch *batch, jobq_peeked_job *job)
     if (job->priority > JOBQ__TOP_PRIORITY)
         job->priority = 0;
     job->admission &= ADMISSION_FLAGS;
+    /* Callers need both strings. sanitize_name leaves NULL alone, but turns "" into "?". */
     if (!job->id.p)
         job->id = jobq__slice_text("");
     if (!job->name.p)
@@ -250,7 +265,7 @@ int jobq__reply_sanitize_workers(jobq_batch *batch)
     return 0;
 }
 
-static void sanitize_entry(jobq_journal_entry *entry)
+static void sanitize_journal_entry(jobq_journal_entry *entry)
 {
     sanitize_count(&entry->count);
     entry->old_admission &= ADMISSION_FLAGS;
@@ -265,9 +280,9 @@ void jobq__reply_sanitize_journal(jobq_kv_read *read)
 {
     jobq__reply_sanitize_time(&read->wake_at_ms);
     for (size_t i = 0; i < read->entry_count; i++)
-        sanitize_entry(&read->entries[i]);
+        sanitize_journal_entry(&read->entries[i]);
     for (size_t i = 0; i < read->arrival_count; i++)
-        sanitize_entry(&read->arrivals[i]);
+        sanitize_journal_entry(&read->arrivals[i]);
 }
 
 void jobq__reply_sanitize_counts(jobq_counts *counts)
@@ -283,7 +298,8 @@ void jobq__reply_sanitize_counts(jobq_counts *counts)
     jobq__reply_sanitize_time(&counts->oldest_ready_at_ms);
 }
 
-/* The metrics of a day are added up, and 1440 sums must not overflow either. */
+/* Sanitizes the entries that hold the dashboard's metrics. A sum may reach 2^52, which is low
+ * enough to add up the 1440 per-minute entries of a day without overflow. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range)
 {
     for (jobq_activity *entry = range->entries; entry; entry = entry->next) {

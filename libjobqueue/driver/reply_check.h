@@ -3,7 +3,7 @@
  * Checks the results of driver operations, so that the layers above can rely on them even if the
  * server is faulty or its data is damaged. A "check" function returns 0 or JOBQ_EPROTO.
  *
- * One damaged job, worker or journal entry must not fail a call that also returns healthy ones. The
+ * One damaged job, worker or logged event must not fail a call that also returns healthy ones. The
  * "sanitize" functions therefore force its fields into their ranges, and leave the store unchanged.
  * In a name or id, "?" replaces each byte that is not valid. They can fail only with JOBQ_ENOMEM.
  */
@@ -21,8 +21,9 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek);
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply);
 
-/* `job` and those that follow it are in `batch`. `state` replaces an invalid state. */
-int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state);
+/* Sanitizes `job` and the jobs that follow it in `batch`. A job whose state is invalid gets
+ * `fallback_state`. */
+int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallback_state);
 int jobq__reply_sanitize_workers(jobq_batch *batch);
 int jobq__reply_sanitize_peek(jobq_peek *peek);
 void jobq__reply_sanitize_journal(jobq_kv_read *read);

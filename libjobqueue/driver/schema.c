@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compares a store's schema version with this library's (see schema.h).
+ * Decides whether this library can use a store's schema, must migrate it, or must refuse it.
+ *
+ * A store records its schema `version` (0 if it has no schema), and as `compatible_version` the
+ * oldest version whose libraries can still use it. For example, a library of version 7 can use a
+ * store of version 8 with compatible_version 7, which allows rolling deployments.
  */
 #include "driver/schema.h"
 
@@ -12,35 +16,40 @@
 
 enum { CAUSE_MAX = 200 };
 
-static int refuse(const char *driver, const char *location, const char *cause)
+static int schema_error(const char *driver, const char *location, const char *cause)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0, "%s%s%s: %s",
                                   driver, location ? ": " : "", location ? location : "", cause);
 }
 
+/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER (but compatible), or a
+ * negative error code if the schema can be neither used nor migrated. */
 int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location)
 {
-    const int64_t needed = schema.compatible_version >= JOBQ__FIRST_SCHEMA_VERSION
-                               ? schema.compatible_version
-                               : schema.version;
+    /* A store without a valid compatible_version allows no older library. */
+    const int64_t min_library_version = schema.compatible_version >= JOBQ__FIRST_SCHEMA_VERSION
+                                            ? schema.compatible_version
+                                            : schema.version;
     char cause[CAUSE_MAX];
 
     if (schema.version != 0 && schema.version < JOBQ__FIRST_SCHEMA_VERSION)
-        return refuse(driver, location,
-                      "the schema version was not written by a release of jobqueue (a pre-release "
-                      "version, or damage): restore a backup or use another store");
+        return schema_error(
+            driver, location,
+            "the schema version was not written by a release of jobqueue (a pre-release "
+            "version, or damage): restore a backup or use another store");
     if (schema.version <= JOBQ__SCHEMA_VERSION)
         return schema.version < JOBQ__SCHEMA_VERSION ? JOBQ__SCHEMA_OUTDATED : JOBQ__SCHEMA_CURRENT;
-    if (needed <= JOBQ__SCHEMA_VERSION)
+    if (min_library_version <= JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_NEWER;
 
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 " is newer than this library's %d and needs at least "
              "%" PRId64 ": update the library",
-             schema.version, JOBQ__SCHEMA_VERSION, needed);
-    return refuse(driver, location, cause);
+             schema.version, JOBQ__SCHEMA_VERSION, min_library_version);
+    return schema_error(driver, location, cause);
 }
 
+/* Like jobq__schema_classify, but an outdated schema is an error too. */
 int jobq__schema_require(jobq__schema schema, const char *driver, const char *location)
 {
     const int state = jobq__schema_classify(schema, driver, location);
@@ -52,9 +61,11 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
              "schema version %" PRId64 ", this library needs %d (run `jobqueue migrate`, or set "
              "migrate=true)",
              schema.version, JOBQ__SCHEMA_VERSION);
-    return refuse(driver, location, cause);
+    return schema_error(driver, location, cause);
 }
 
+/* The check for `jobqueue doctor`. Returns 1 if the schema is current. Otherwise adds a finding to
+ * the report, and returns 0 or JOBQ_ENOMEM. */
 int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report)
 {
     const int state = jobq__schema_require(schema, driver, NULL);
@@ -70,6 +81,7 @@ int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose
             report, JOBQ_DIAGNOSE_NOTE, "schema", "use the newer library to migrate the schema",
             "schema version %" PRId64 " is newer than this library's %d, and compatible with it",
             schema.version, JOBQ__SCHEMA_VERSION);
+    /* jobq__schema_require has set the last error. It becomes a finding instead of a failure. */
     rc = jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "schema", advice, "%s",
                            jobq_error_message(jobq_error_last()));
     if (rc == 0)

@@ -11,15 +11,16 @@
 enum {
     JOBQ__FIRST_SCHEMA_VERSION = 7, /* lower numbers were never released */
     JOBQ__SCHEMA_VERSION = 7,
-    /* The lowest JOBQ__SCHEMA_VERSION of a library that can use the stores of this one. */
+    /* A store that this library has migrated can be used by libraries of this schema version or
+     * later. */
     JOBQ__COMPATIBLE_VERSION = 7,
     JOBQ__MIGRATION_COUNT = JOBQ__SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1
 };
 
 /* The two numbers that a store records. */
 typedef struct {
-    int64_t version;            /* 0 if there is no schema; -1 if the marker is not understood */
-    int64_t compatible_version; /* 0 if it is not recorded, which admits no older library */
+    int64_t version;            /* 0 if there is no schema; -1 if the stored value is invalid */
+    int64_t compatible_version; /* 0 if it is not recorded, which excludes all older libraries */
 } jobq__schema;
 
 enum {

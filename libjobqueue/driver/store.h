@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of a store handle, shared by store_open.c, store_ops.c and the cache of persistent
- * connections.
+ * The library's handle to a store (the database that holds the jobs). The struct is shared by
+ * store_open.c, store_ops.c and the cache of persistent connections.
  */
 #ifndef JOBQ_DRIVER_STORE_H
 #define JOBQ_DRIVER_STORE_H
@@ -24,7 +24,9 @@ struct jobq__store {
     /* A view writes through the application's own database connection (core/client/view.c). Only
      * its `driver` and `handle` are set. */
     bool is_view;
-    jobq_database database; /* lets views check that they use this database; outlives `handle` */
+    /* Identifies the store's database, so that a view can check that the application's connection
+     * leads to the same one. It stays valid after a disconnect. */
+    jobq_database database;
 
     /* For keeping the connection open between web requests (core/client/persistent.c). */
     struct {

@@ -2,6 +2,11 @@
  *
  * Creates a store handle without connecting: resolves the DSN (argument, environment or default),
  * selects the driver and applies the options.
+ *
+ * The DSN is the store's URL. Each option in its query string is either one of ours, or a "client
+ * option", which is passed on to the database's client library, such as libpq. Our options are
+ * merged with those that the caller gave in code (a jobq_conf), and then copied into the plain
+ * struct that the driver reads (jobq_driver_config).
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -24,12 +29,13 @@
 
 enum { CONNECTION_NAME_MAX = 64 };
 
-/* How to read environment variables, and whether this is a web server. A binding can replace it. */
-static jobq_environment host = {.get_variable = getenv};
+/* How to read environment variables, and whether this is a web server. A language extension can
+ * replace it. */
+static jobq_environment runtime = {.get_variable = getenv};
 
 void jobq_environment_set(jobq_environment environment)
 {
-    host = environment;
+    runtime = environment;
 }
 
 static bool is_connection_name(const char *s)
@@ -56,7 +62,7 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     }
 
     variable[used] = '\0';
-    value = host.get_variable(variable);
+    value = runtime.get_variable(variable);
     if (!value || !*value)
         return jobq__error_config(
             "connection \"%s\" is not configured: set %s, or pass a DSN such as sqlite:FILE", name,
@@ -65,15 +71,17 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     return 0;
 }
 
+/* Sets *dsn_out to the DSN to use, and sets store->connection and store->is_default. `dsn` is a
+ * DSN, a connection name such as "reports", or NULL for $JOBQUEUE_DSN or the default. */
 static int resolve_dsn(jobq__store *store, const char *dsn, const char **dsn_out)
 {
     store->connection = "default";
     if (!dsn) {
-        dsn = host.get_variable(DSN_VARIABLE);
+        dsn = runtime.get_variable(DSN_VARIABLE);
         store->is_default = !dsn || !*dsn;
         dsn = store->is_default ? DEFAULT_DSN : dsn;
     }
-    if (store->is_default && host.is_web_server)
+    if (store->is_default && runtime.is_web_server)
         return jobq__error_config(
             "JOBQUEUE_DSN is not set, and a web request cannot use the default file jobqueue.db; "
             "set it before the queue is created, or pass a DSN such as "
@@ -87,7 +95,7 @@ static int resolve_dsn(jobq__store *store, const char *dsn, const char **dsn_out
 }
 
 /* Collects the options of a DSN's query string. */
-struct query {
+struct query_options {
     jobq__store *store;
     jobq_conf *conf;
     jobq_driver_option *extra; /* options of the client library */
@@ -99,7 +107,7 @@ static const char *copy_string(jobq__store *store, const char *text)
     return text ? jobq__arena_copy(&store->arena, text, strlen(text)) : NULL;
 }
 
-static int add_client_option(struct query *query, const char *name, const char *value)
+static int add_client_option(struct query_options *query, const char *name, const char *value)
 {
     jobq_driver_option *extra =
         jobq__arena_grow(&query->store->arena, query->extra, query->count, sizeof(*extra));
@@ -111,10 +119,11 @@ static int add_client_option(struct query *query, const char *name, const char *
     return 0;
 }
 
-/* Enumerates the library's option names, followed by those of the client library. */
-static const char *option_at(void *user_data, size_t i)
+/* Returns the i-th name in the list of our options followed by the client options, or NULL after
+ * the last. Error messages use it to suggest names. */
+static const char *option_name_at(void *user_data, size_t i)
 {
-    const struct query *query = user_data;
+    const struct query_options *query = user_data;
     const char *const *client_name = query->store->driver->client_options, *name;
     size_t library_count = 0;
 
@@ -125,6 +134,8 @@ static const char *option_at(void *user_data, size_t i)
         client_name++;
     return client_name ? *client_name : NULL;
 }
+
+enum { NOT_A_STRING = 0 }; /* in place of a config_offset */
 
 /* Driver-specific options, with their offsets in the settings and in the driver config. */
 static const struct {
@@ -138,13 +149,14 @@ static const struct {
     {"ca", offsetof(jobq__settings, ca), offsetof(jobq_driver_config, ca)},
     {"cert", offsetof(jobq__settings, cert), offsetof(jobq_driver_config, cert)},
     {"key", offsetof(jobq__settings, key), offsetof(jobq_driver_config, key)},
-    /* These are not strings and are listed only for validation. */
-    {"verify", offsetof(jobq__settings, verify), 0},
-    {"listen", offsetof(jobq__settings, listen), 0},
-    {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), 0},
+    /* These are listed only for validation. fill_driver_config copies them individually. */
+    {"verify", offsetof(jobq__settings, verify), NOT_A_STRING},
+    {"listen", offsetof(jobq__settings, listen), NOT_A_STRING},
+    {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), NOT_A_STRING},
 };
 enum { DRIVER_OPTION_COUNT = JOBQ_ARRAY_LENGTH(driver_options) };
 
+/* Options that are not in driver_options are supported by every driver. */
 static bool supports_option(const jobq_driver *driver, const char *name)
 {
     for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
@@ -153,25 +165,25 @@ static bool supports_option(const jobq_driver *driver, const char *name)
     return true;
 }
 
-/* Like option_at, but skips options that this driver does not support. */
-static const char *supported_option_at(void *user_data, size_t i)
+/* Like option_name_at, but skips options that this driver does not support. */
+static const char *supported_option_name_at(void *user_data, size_t i)
 {
-    const struct query *query = user_data;
+    const struct query_options *query = user_data;
     const char *name;
 
-    for (size_t k = 0; (name = option_at(user_data, k)) != NULL; k++)
+    for (size_t k = 0; (name = option_name_at(user_data, k)) != NULL; k++)
         if (supports_option(query->store->driver, name) && i-- == 0)
             return name;
     return NULL;
 }
 
-static int unknown_option_error(struct query *query, const char *name)
+static int unknown_option_error(struct query_options *query, const char *name)
 {
-    const char *suggestion = jobq__str_nearest(name, option_at, query);
+    const char *suggestion = jobq__str_nearest(name, option_name_at, query);
     char allowed[700];
 
     if (!suggestion) {
-        jobq__str_list(allowed, sizeof(allowed), supported_option_at, query);
+        jobq__str_list(allowed, sizeof(allowed), supported_option_name_at, query);
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
                                        "unknown option \"%.64s\" (allowed: %s)", name, allowed);
     }
@@ -188,10 +200,11 @@ static bool is_client_option(const jobq_driver *driver, const char *name)
     return driver->accepts_option && driver->accepts_option(name);
 }
 
-/* The library's option takes precedence if the client library uses the same name. */
+/* Stores one option of the query string. Ours takes precedence over a client option of the same
+ * name. */
 static int apply_option(void *user_data, const char *name, const char *value, size_t n)
 {
-    struct query *query = user_data;
+    struct query_options *query = user_data;
     const jobq_driver *driver = query->store->driver;
 
     if (jobq_conf_check(query->conf, name) == 0)
@@ -200,13 +213,17 @@ static int apply_option(void *user_data, const char *name, const char *value, si
         jobq__error_clear();
         return add_client_option(query, name, value);
     }
+    /* If the option exists but not for connections, jobq_conf_check has already set an error. */
     return jobq__conf_is_option(name) ? jobq__error_code() : unknown_option_error(query, name);
 }
 
-/* Options in `conf` override those in the query string. */
-static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *merged)
+/* Adds the options of the query string to `conf`, whose own values take precedence. A merge
+ * overwrites its destination, so the result is built in the scratch object `merged` and copied
+ * back. */
+static int merge_dsn_options(jobq__store *store, const char *dsn, jobq_conf *conf,
+                             jobq_conf *merged)
 {
-    struct query query = {.store = store, .conf = merged};
+    struct query_options query = {.store = store, .conf = merged};
     int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, apply_option, &query);
 
     store->config.extra = query.extra;
@@ -231,14 +248,14 @@ static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 }
 
 /* Copies the connection's options into the driver's configuration. */
-static int read_conf(jobq__store *store, const jobq_conf *conf)
+static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
 {
     jobq_driver_config *config = &store->config;
     const jobq__settings *settings = &conf->s;
 
     config->migrate = settings->migrate;
-    /* An option such as ssl-mode=REQUIRED turns off certificate verification, unless `ca` or
-     * `verify` is also set. */
+    /* The DSN parser has already set config->verify, to false for an option such as
+     * ssl-mode=REQUIRED. An explicit `ca` or `verify` overrides that. */
     if (settings->ca || jobq__conf_is_set(conf, verify))
         config->verify = settings->verify;
     config->verify_explicit = jobq__conf_is_set(conf, verify);
@@ -250,7 +267,7 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
             (const void *)((const char *)settings + driver_options[i].setting_offset);
         const char **to = (void *)((char *)config + driver_options[i].config_offset);
 
-        if (driver_options[i].config_offset == 0)
+        if (driver_options[i].config_offset == NOT_A_STRING)
             continue;
         *to = copy_string(store, *from);
         if (*from && !*to)
@@ -265,7 +282,8 @@ static int file_dsn_error(const jobq_driver *driver, const char *problem)
                               driver->name, driver->name);
 }
 
-/* Makes the path absolute, so that a later chdir does not select another file. */
+/* For a store that is a file, validates the path and sets store->file. The path is made absolute,
+ * so that a later chdir does not select another file. */
 static int resolve_file(jobq__store *store)
 {
     jobq_driver_config *config = &store->config;
@@ -297,7 +315,7 @@ static int resolve_file(jobq__store *store)
 
     snprintf(full, n, "%s/%s", cwd, (const char *)config->path.p);
     config->path = jobq__slice_text(full);
-    if (host.is_web_server && jobq__store_file_is_missing(store))
+    if (runtime.is_web_server && jobq__store_file_is_missing(store))
         return jobq__error_config(
             "%s: a web request cannot create %s from a relative path; use an absolute path "
             "outside the document root",
@@ -340,8 +358,8 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
     if (!store->driver)
         return jobq__error_code();
     rc = check_has_authority(store);
-    rc = rc ? rc : read_dsn(store, resolved_dsn, conf, merged);
-    rc = rc ? rc : read_conf(store, conf);
+    rc = rc ? rc : merge_dsn_options(store, resolved_dsn, conf, merged);
+    rc = rc ? rc : fill_driver_config(store, conf);
     return rc < 0 ? rc : resolve_file(store);
 }
 
@@ -367,6 +385,8 @@ int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
     return 0;
 }
 
+/* Gives a clone the original's connection name and absolute path. The DSN alone does not determine
+ * them, because the working directory may have changed. */
 static int copy_location(jobq__store *copy, const jobq__store *store)
 {
     copy->connection = copy_string(copy, store->connection);

@@ -4,8 +4,9 @@
  * its arguments, connects if necessary, and calls the operation of the same name in interface.h,
  * which documents it. reply_check.c validates the results.
  *
- * A cached connection is one that was kept open between web requests. A view is a handle that
- * writes through the application's own database connection, and so never connects.
+ * A store is the database that holds the jobs. A cached connection is one that was kept open
+ * between web requests. A view is a handle that writes through the application's own database
+ * connection, and so never connects.
  */
 #include "driver/driver.h"
 
@@ -68,7 +69,7 @@ void jobq__store_free(jobq__store *store)
 
 /* Checks the TLS files before connecting, so that a missing file is a fatal error and is not
  * retried. */
-static int check_files(const jobq__store *store)
+static int check_tls_files(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
     const char *const files[] = {config->ca, config->cert, config->key};
@@ -81,9 +82,10 @@ static int check_files(const jobq__store *store)
     return 0;
 }
 
-/* While a connection was cached, its server, tables or file may have disappeared. A cheap read
- * finds that out, so that the caller's operation runs on a new connection instead of failing. */
-static void validate_cached(jobq__store *store)
+/* Closes a cached connection that no longer works. While it was cached, its server, tables or file
+ * may have disappeared. A cheap read finds that out, so that the caller's operation runs on a new
+ * connection instead of failing. */
+static void disconnect_if_stale(jobq__store *store)
 {
     jobq_capacity_params probe = {.queue = jobq__slice_text("default"), .read = true};
 
@@ -94,21 +96,23 @@ static void validate_cached(jobq__store *store)
     }
 }
 
+/* Opens the driver's handle, unless this process already has a working one. idle_since_ms is set
+ * only until the first use of a connection that was taken from the cache. */
 static int open_handle(jobq__store *store)
 {
     int rc;
 
     if (store->cache.idle_since_ms)
-        validate_cached(store);
+        disconnect_if_stale(store);
     if (jobq__store_is_open(store))
         return 0;
 
     jobq__store_disconnect(store);
-    /* Nobody chose this file, so its jobs could otherwise go unnoticed. */
+    /* Warn before creating the default SQLite file, because the user may have forgotten the DSN. */
     if (store->is_default && store->config.migrate && jobq__store_file_is_missing(store))
         dprintf(STDERR_FILENO, "jobqueue: JOBQUEUE_DSN is not set; creating the store %s\n",
                 store->file);
-    rc = check_files(store);
+    rc = check_tls_files(store);
     rc = rc ? rc : store->driver->open(&store->config, &store->handle);
     if (rc < 0)
         return rc;
@@ -136,16 +140,19 @@ static int ensure_ready(jobq__store *store)
 
 /* Sanitizes the jobs that a driver has added to `out` after `last`, even if the call then failed.
  * Returns `rc` unless memory runs out. */
-static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last, uint8_t state)
+static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last,
+                             uint8_t fallback_state)
 {
-    if (!out || jobq__reply_sanitize_jobs(out, last ? last->next : out->first, state) == 0)
+    if (!out || jobq__reply_sanitize_jobs(out, last ? last->next : out->first, fallback_state) == 0)
         return rc;
     return JOBQ_ENOMEM;
 }
 
-/* Takes the result of a write. With a server, memory can also run out after the commit, while the
- * driver reads the reply. JOBQ_ENOMEM would then wrongly promise that nothing has changed. */
-static int check_write(const jobq__store *store, int rc)
+/* Returns `rc`, the result of a write, but turns JOBQ_ENOMEM into JOBQ_EUNKNOWN for a database
+ * server. Memory may have run out after the commit, while the driver read the reply, and
+ * JOBQ_ENOMEM would wrongly promise that nothing has changed. JOBQ_FEATURE_HOST_CLOCK identifies
+ * the stores without a server. */
+static int translate_write_error(const jobq__store *store, int rc)
 {
     if (rc != JOBQ_ENOMEM || store->is_view || store->driver->features & JOBQ_FEATURE_HOST_CLOCK)
         return rc;
@@ -189,7 +196,8 @@ static int check_feature(const jobq_driver *driver, bool used, unsigned feature,
                            name);
 }
 
-/* An internal queue's name has a one-byte prefix. */
+/* Checks the length of a queue name. The library's internal queues are named after a user's queue
+ * with a one-byte prefix, so they may be one byte longer. */
 static int check_queue(jobq_slice queue)
 {
     return check_length("queue", queue, 1,
@@ -223,6 +231,8 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     return 0;
 }
 
+/* Pushes the items in parts of the driver's batch size. After an error, earlier parts stay stored,
+ * and all remaining items get the error code as their result. */
 static int push_batches(jobq__store *store, jobq_push *items, size_t n)
 {
     size_t max = store->driver->max_batch, done = 0;
@@ -235,7 +245,7 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     while (rc == 0 && done < n) {
         const size_t part = n - done < max ? n - done : max;
 
-        rc = check_write(store, store->driver->push(store->handle, items + done, part));
+        rc = translate_write_error(store, store->driver->push(store->handle, items + done, part));
         rc = rc ? rc : jobq__reply_check_pushes(store->driver, items + done, part);
         if (rc == 0)
             done += part;
@@ -245,9 +255,9 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* To save a round trip, a push of one job skips validate_cached() if the cached connection was used
- * recently. If the push then fails with an error that means nothing was stored, it is repeated on a
- * new connection. */
+/* To save a round trip, a push of one job skips disconnect_if_stale() if the cached connection was
+ * used recently. If the push then fails with an error that means nothing was stored, it is repeated
+ * on a new connection. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
     const int64_t idle_since_ms = store->cache.idle_since_ms;
@@ -286,11 +296,12 @@ static const jobq_record *last_job(const jobq_batch *batch)
     return batch ? batch->last : NULL;
 }
 
-/* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs is
- * sent only with the last settlement. It omits the finished jobs, which must stay listed as running
- * until their outcomes are stored. */
-static int exchange_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
-                         size_t n, size_t want)
+/* Makes one driver call, which stores the `n` settlements at `settle` and reserves up to `want`
+ * jobs, and copies its output to `exchange`. The new list of running jobs is sent only with the
+ * last settlement. It omits the finished jobs, which must stay listed as running until their
+ * outcomes are stored. */
+static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle, size_t n,
+                     size_t want)
 {
     const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
     const jobq_record *last = last_job(exchange->out);
@@ -300,6 +311,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *exchange, jobq_settl
     part.settle = settle;
     part.settle_count = n;
     part.want = want;
+    /* The driver needs the queues only to reserve jobs, or to report their status at the end. */
     part.queue_count = want || (is_last && exchange->status) ? exchange->queue_count : 0;
     if (exchange->status)
         memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
@@ -308,7 +320,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *exchange, jobq_settl
 
     rc = store->driver->exchange(store->handle, &part);
     if (n > 0)
-        rc = check_write(store, rc);
+        rc = translate_write_error(store, rc);
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
     rc = sanitize_new_jobs(rc, exchange->out, last, JOBQ_RESERVED);
     sanitize_due_times(&part);
@@ -327,51 +339,56 @@ static int exchange_part(jobq__store *store, jobq_exchange *exchange, jobq_settl
 }
 
 /* Executes one settlement. If the store rejects it, retries without the error and the history
- * entry, which are the likely cause. */
-static int settle_single(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settlement)
+ * entry, which are the likely cause. A second rejection becomes the settlement's result and does
+ * not fail the call. */
+static int send_single_settlement(jobq__store *store, jobq_exchange *exchange,
+                                  jobq_settlement *settlement)
 {
     jobq_settlement stripped = *settlement;
-    int rc = exchange_part(store, exchange, settlement, 1, /* want */ 0);
+    int rc = send_part(store, exchange, settlement, 1, /* want */ 0);
 
     if (rc != JOBQ_EINVAL)
         return rc;
     memset(&stripped.error, 0, sizeof(stripped.error));
     memset(&stripped.history, 0, sizeof(stripped.history));
-    rc = exchange_part(store, exchange, &stripped, 1, /* want */ 0);
+    rc = send_part(store, exchange, &stripped, 1, /* want */ 0);
     settlement->result = rc == JOBQ_EINVAL ? JOBQ_EINVAL : stripped.result;
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-/* Like exchange_part, but isolates the settlements that cannot be stored. If another transaction
+/* Like send_part, but isolates the settlements that cannot be stored. If another transaction
  * has locked a job, the list is halved until that job stands alone. If the store rejects a value,
  * the settlements are sent one by one. */
-static int settle_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
-                       size_t n, size_t want)
+static int send_part_isolating_failures(jobq__store *store, jobq_exchange *exchange,
+                                        jobq_settlement *settle, size_t n, size_t want)
 {
     const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
-    int rc = exchange_part(store, exchange, settle, n, want);
+    int rc = send_part(store, exchange, settle, n, want);
 
     if (exchange->found_lock) {
         jobq__error_clear();
-        exchange->running_count = 0; /* the list omits the locked jobs, which must stay in it */
+        /* Keep the old list of running jobs, because the locked job's outcome is not stored yet. */
+        exchange->running_count = 0;
         if (n == 1) {
             settle->result = JOBQ_EBUSY;
-            return is_last ? exchange_part(store, exchange, NULL, 0, want) : 0;
+            return is_last ? send_part(store, exchange, NULL, 0, want) : 0;
         }
-        rc = settle_part(store, exchange, settle, n / 2, /* want */ 0);
-        return rc ? rc : settle_part(store, exchange, settle + n / 2, n - n / 2, want);
+        rc = send_part_isolating_failures(store, exchange, settle, n / 2, /* want */ 0);
+        return rc ? rc
+                  : send_part_isolating_failures(store, exchange, settle + n / 2, n - n / 2, want);
     }
     if (rc != JOBQ_EINVAL || n == 0)
         return rc;
 
     for (size_t i = 0; i < n; i++) {
-        rc = settle_single(store, exchange, &settle[i]);
+        rc = send_single_settlement(store, exchange, &settle[i]);
         if (rc != 0)
             return rc;
     }
     jobq__error_clear(); /* rejections are reported per settlement */
+    /* One more call does the rest of the exchange, without settlements. */
     if ((want || exchange->running_count || exchange->status) && is_last)
-        rc = exchange_part(store, exchange, NULL, 0, want);
+        rc = send_part(store, exchange, NULL, 0, want);
     return rc;
 }
 
@@ -405,19 +422,26 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange)
     if (rc == 0)
         rc = ensure_ready(store);
     for (; rc == 0 && exchange->settle_count - done > max; done += max)
-        rc = settle_part(store, exchange, exchange->settle + done, max, /* want */ 0);
+        rc = send_part_isolating_failures(store, exchange, exchange->settle + done, max,
+                                          /* want */ 0);
 
     /* The last part also reserves as many jobs as still fit into the batch. */
     left = exchange->settle_count - done;
     if (exchange->queue_count > 0 && left < max)
         want = exchange->want < max - left ? exchange->want : max - left;
     if (rc == 0)
-        rc = settle_part(store, exchange, left ? exchange->settle + done : NULL, left, want);
+        rc = send_part_isolating_failures(store, exchange, left ? exchange->settle + done : NULL,
+                                          left, want);
     exchange->settled = rc == 0 || all_have_results(exchange);
     return rc;
 }
 
 /* ---- the coordinator's data ----------------------------------------------------------------- */
+
+/* The coordinator is the part of the library that applies limits and fires schedules. For each
+ * queue it has key-value pairs, a lock (the claim) and a log of job events (the journal). Jobs wait
+ * for their limits in lists called lanes, until it admits them, that is, makes them ready. Arrivals
+ * are the journal entries that count the new jobs in a lane. */
 
 static int check_count(const char *what, size_t count, size_t max)
 {
@@ -467,6 +491,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
         range->jobs = NULL;
         range->count = 0;
         rc = check_count("jobs in a range", range->limit, JOBQ_KV_MAX_ITEMS);
+        /* A range may omit its lane only if it is the only range. */
         if (rc == 0 && (range->lane.p || peek->range_count > 1))
             rc = check_length("lane", range->lane, 1, JOBQ_LANE_MAX);
     }
@@ -477,6 +502,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
     return rc ? rc : jobq__reply_sanitize_peek(peek);
 }
 
+/* Checks the moves of jobs between lanes. Only the holder of the claim may make any. */
 static int check_moves(const jobq_kv_commit *commit)
 {
     int rc = check_count("moves", commit->move_count, commit->claim ? JOBQ_KV_MAX_KEYS : 0);
@@ -500,10 +526,12 @@ int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit)
     rc = rc ? rc : check_count("admitted jobs", admitted, JOBQ_KV_MAX_ITEMS);
     for (size_t i = 0; i < commit->push_count && rc == 0; i++)
         rc = check_push(store->driver, &commit->pushes[i]);
-    return rc ? rc : check_write(store, CALL_DRIVER(store, kv_commit, commit));
+    return rc ? rc : translate_write_error(store, CALL_DRIVER(store, kv_commit, commit));
 }
 
 /* ---- attachments ----------------------------------------------------------------------------- */
+
+/* Attachments are key-value pairs that are stored with a job, such as intermediate results. */
 
 static int check_attachment_writes(const jobq_driver *driver, const jobq_kv *writes, size_t count)
 {
@@ -568,6 +596,7 @@ int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch 
     return sanitize_new_jobs(rc, out, last, JOBQ_RESERVED);
 }
 
+/* Lists the live workers, and those whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
     const int rc = CALL_DRIVER(store, workers, out);
@@ -575,7 +604,7 @@ int jobq__store_leases(jobq__store *store, jobq_batch *out)
     return rc ? rc : jobq__reply_sanitize_workers(out);
 }
 
-/* Removes the workers whose lease has expired from the driver's list. */
+/* Lists only the workers whose lease is valid. */
 int jobq__store_workers(jobq__store *store, jobq_batch *out)
 {
     jobq_worker_record **link = &out->first_worker;
@@ -675,7 +704,7 @@ int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
     return CALL_DRIVER(store, queues, out);
 }
 
-/* Removes internal queues and invalid names from the driver's list. */
+/* Lists the queues, without the library's internal queues and invalid names. */
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
 {
     jobq_record *before = out->last, **link;
@@ -705,6 +734,7 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
     for (size_t done = 0; done < params->count && rc == 0; done += max) {
         jobq_update_params part = *params;
 
+        /* A retry applies only to dead jobs, and "run now" only to delayed ones. */
         if (params->action != JOBQ_UPDATE_DELETE)
             part.states =
                 JOBQ_STATE_BIT(params->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
@@ -712,7 +742,7 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
         part.fences = params->fences ? params->fences + done : NULL;
         part.results += done;
         part.count = params->count - done < max ? params->count - done : max;
-        rc = check_write(store, store->driver->update_jobs(store->handle, &part));
+        rc = translate_write_error(store, store->driver->update_jobs(store->handle, &part));
     }
     return rc;
 }
@@ -725,7 +755,8 @@ int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params)
         params->results[i] = JOBQ_ENOTFOUND;
     rc = rc ? rc : check_queue(params->target);
     rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : check_write(store, store->driver->change_queue(store->handle, params));
+    return rc ? rc
+              : translate_write_error(store, store->driver->change_queue(store->handle, params));
 }
 
 int jobq__store_control(jobq__store *store, jobq_control *params)
@@ -872,6 +903,8 @@ int jobq__store_advance_time(jobq__store *store, int64_t ms)
     return CALL_DRIVER(store, advance_time, ms);
 }
 
+/* Test helpers label the writes to a memory store, so that jobq__store_undo_writes can revert them
+ * when the application rolls back. */
 int jobq__store_label_writes(jobq__store *store, int64_t label)
 {
     if (!store->driver->label_writes)

@@ -11,6 +11,7 @@
 
 #include "util/clock.h"
 
+/* Returns the queue's index, or watch->count if it is not watched. */
 size_t jobq__watch_find(const jobq_watch *watch, jobq_slice queue)
 {
     const jobq_slice *found =
@@ -26,6 +27,9 @@ void jobq__watch_clear(jobq_watch *watch)
     watch->timer_ms = 0;
 }
 
+/* Notes that the queue has work that is due in `due_in_ms`. If another process has locked that
+ * work, `claimed_ms` is the time until the lock ends. Work that is due soon sets the queue's flag
+ * too, so that a busy worker can set a timer for it. */
 void jobq__watch_report(jobq_watch *watch, jobq_slice queue, int64_t due_in_ms, int64_t claimed_ms)
 {
     const size_t i = jobq__watch_find(watch, queue);

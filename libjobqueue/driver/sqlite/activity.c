@@ -2,21 +2,24 @@
  *
  * Stores the activity log, from which the dashboard and the commands read metrics, recently
  * completed jobs and past queue lengths. Workers add the entries and trim the log.
- * driver/interface.h describes an entry (jobq_activity) and the four operations.
+ * An entry is identified by its kind, queue, time and label. Its weight is what it counts towards
+ * the size limit of the log.
  *
  * Losing the latest entries in a power failure is harmless, so these commits skip the fsync.
  */
 #include "driver/sqlite/sql/queries/activity.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Inserts an entry, or adds its numbers to the existing one. */
 static int add_entry(sqlite_store *store, const jobq_activity *entry)
 {
-    int64_t queue;
+    int64_t unused_id;
     int rc = 0;
 
-    /* A queue must be listed while it has metrics, but maintenance may have deleted its row. */
+    /* Recreate the queue's row if maintenance has deleted it, because a queue must be listed for as
+     * long as it has metrics. */
     if (entry->kind == JOBQ_ACTIVITY_METRICS)
-        rc = jobq__sqlite_queue_id(store, entry->queue, /* create */ true, &queue);
+        rc = jobq__sqlite_queue_id(store, entry->queue, /* create */ true, &unused_id);
     if (rc < 0)
         return rc;
     return jobq__sqlite_execute(
@@ -54,6 +57,8 @@ int jobq__sqlite_read_activity(void *store, jobq_activity_range *range)
     return jobq__sqlite_leave(store, rc);
 }
 
+/* Deletes entries of the kind that are older than range->from_ms, in all queues. If a queue is
+ * given, also deletes its oldest entries that exceed a total weight of range->weight. */
 int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
 {
     int rc = jobq__sqlite_enter(store);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments: the key-value pairs in which a job with steps keeps its
- * step results and the signals that were sent to it. One call (jobq_attachments in
- * driver/interface.h) does the following in one transaction, as far as it is asked to:
+ * Changes and reads a job's attachments: the key-value pairs that hold the saved results of its
+ * steps (parts of a handler that a retry does not repeat) and the signals (messages) that were sent
+ * to it. One call (jobq_attachments in driver/interface.h) does the following in one transaction,
+ * as far as it is asked to:
  *
  * 1. It finds the job. If the caller is a worker, that must still hold the job's reservation.
  * 2. It writes or deletes keys. Writing the key that the job awaits ends the job's delay, which is
@@ -10,7 +11,8 @@
  * 3. It records which key the job awaits from now on.
  * 4. It reads all attachments.
  *
- * A call that only reads takes no lock.
+ * A call that only reads takes no lock. Return values report database errors. A refusal, such as
+ * for an unknown job, is reported in params->result instead.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -19,7 +21,7 @@
 typedef struct {
     int64_t queue, seq; /* the primary keys of its queue and of the job */
     bool has_attachments, awaits_key;
-} owner;
+} job_row;
 
 static int set_has_attachments(sqlite_store *store, int64_t seq, bool value)
 {
@@ -33,7 +35,9 @@ int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq)
     return rc ? rc : set_has_attachments(store, seq, false);
 }
 
-int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sql, int64_t seq)
+/* Deletes the job's attachments and runs `sql`, which must change the job only if it has none. Most
+ * jobs have none, so `sql` is tried first, and repeated only if it changed nothing. */
+int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq)
 {
     int rc = jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
 
@@ -43,9 +47,9 @@ int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sq
     return rc ? rc : jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
 }
 
-/* Sets params->result if the job is missing, is not reserved by the calling worker, or is done and
- * therefore cannot be written. */
-static int find_owner(sqlite_store *store, jobq_attachments *params, owner *job)
+/* Fills *job. Sets params->result instead if the job is missing, is not reserved by the calling
+ * worker, or is done and therefore cannot be written. */
+static int find_job(sqlite_store *store, jobq_attachments *params, job_row *job)
 {
     enum { QUEUE, SEQ, IS_DONE, HAS_ATTACHMENTS, AWAITS_KEY, COLUMNS };
     int64_t row[COLUMNS] = {0};
@@ -60,16 +64,16 @@ static int find_owner(sqlite_store *store, jobq_attachments *params, owner *job)
         params->result = params->worker.p ? JOBQ_ELEASE : JOBQ_ENOTFOUND;
         return found < 0 ? found : 0;
     }
-    *job = (owner){.queue = row[QUEUE],
-                   .seq = row[SEQ],
-                   .has_attachments = row[HAS_ATTACHMENTS],
-                   .awaits_key = row[AWAITS_KEY]};
+    *job = (job_row){.queue = row[QUEUE],
+                     .seq = row[SEQ],
+                     .has_attachments = row[HAS_ATTACHMENTS],
+                     .awaits_key = row[AWAITS_KEY]};
     params->result = 0;
     return 0;
 }
 
 /* Sets params->result if one of the keys to write exists already. */
-static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, const owner *job)
+static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
     for (size_t i = 0; i < params->write_count && params->result == 0; i++) {
         const int found = jobq__sqlite_select(
@@ -85,7 +89,7 @@ static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, con
 }
 
 /* Ends the wait if the job awaits `key`, and makes the job due if it is delayed. */
-static int end_wait(sqlite_store *store, owner *job, jobq_slice key, int64_t now_ms)
+static int wake_if_awaited(sqlite_store *store, job_row *job, jobq_slice key, int64_t now_ms)
 {
     int rc = jobq__sqlite_execute(store, SQL_END_WAIT, ARGS(INTEGER(job->seq), BLOB(key)));
 
@@ -94,7 +98,7 @@ static int end_wait(sqlite_store *store, owner *job, jobq_slice key, int64_t now
     return jobq__sqlite_end_delay(store, job->seq, now_ms);
 }
 
-static int write_all(sqlite_store *store, const jobq_attachments *params, owner *job)
+static int write_attachments(sqlite_store *store, const jobq_attachments *params, job_row *job)
 {
     int rc = 0;
 
@@ -112,14 +116,14 @@ static int write_all(sqlite_store *store, const jobq_attachments *params, owner 
             store, item->value.p ? SQL_PUT_ATTACHMENT : SQL_DELETE_ATTACHMENT,
             ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(item->key), BLOB(item->value)));
         if (rc == 0 && job->awaits_key)
-            rc = end_wait(store, job, item->key, params->now_ms);
+            rc = wake_if_awaited(store, job, item->key, params->now_ms);
     }
     return rc;
 }
 
 /* Records the key that the job awaits. If that key exists already, the job need not wait, and the
  * caller gets its value instead. */
-static int set_awaited(sqlite_store *store, jobq_attachments *params, const owner *job)
+static int set_awaited(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
     int rc = 0;
 
@@ -135,7 +139,7 @@ static int set_awaited(sqlite_store *store, jobq_attachments *params, const owne
         ARGS(INTEGER(job->seq), BLOB(params->awaited_value.p ? NO_DATA : params->awaited)));
 }
 
-static int read_all(sqlite_store *store, jobq_attachments *params, const owner *job)
+static int read_attachments(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_ATTACHMENTS,
                                           ARGS(INTEGER(job->queue), INTEGER(job->seq)));
@@ -145,38 +149,40 @@ static int read_all(sqlite_store *store, jobq_attachments *params, const owner *
                                   rc > 0 ? jobq__sql_read_attachments(&rows.base, params) : rc);
 }
 
-/* A worker may use the disk's last free space, because finishing its job releases space. */
-static int change(sqlite_store *store, jobq_attachments *params, owner *job)
+/* Writes the attachments, and for a worker also the awaited key. Other callers fail if the disk is
+ * nearly full. A worker does not, because finishing its job releases space. */
+static int apply_changes(sqlite_store *store, jobq_attachments *params, job_row *job)
 {
-    const int rc = params->write_count > 0 ? write_all(store, params, job) : 0;
+    const int rc = params->write_count > 0 ? write_attachments(store, params, job) : 0;
 
     if (rc < 0)
         return rc;
-    return params->worker.p ? set_awaited(store, params, job) : jobq__sqlite_check_room(store);
+    return params->worker.p ? set_awaited(store, params, job)
+                            : jobq__sqlite_require_disk_space(store);
 }
 
 int jobq__sqlite_attachments(void *store, jobq_attachments *params)
 {
-    const bool changes = params->write_count > 0 || params->awaited.p;
-    owner job = {0};
+    const bool has_changes = params->write_count > 0 || params->awaited.p;
+    job_row job = {0};
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
 
-    rc = changes ? jobq__sqlite_begin(store) : jobq__sqlite_begin_read(store);
+    rc = has_changes ? jobq__sqlite_begin(store) : jobq__sqlite_begin_read(store);
     if (rc < 0)
         return jobq__sqlite_leave(store, rc);
     params->now_ms = jobq__sqlite_clock_ms(store);
-    rc = find_owner(store, params, &job);
+    rc = find_job(store, params, &job);
     if (rc == 0 && params->only_new && job.has_attachments)
         rc = check_keys_are_new(store, params, &job);
     if (rc < 0 || params->result != 0)
         return jobq__sqlite_leave_transaction(store, rc);
 
-    if (changes)
-        rc = change(store, params, &job);
+    if (has_changes)
+        rc = apply_changes(store, params, &job);
     if (rc == 0 && params->read && job.has_attachments)
-        rc = read_all(store, params, &job);
+        rc = read_attachments(store, params, &job);
     return jobq__sqlite_leave_transaction(store, rc);
 }

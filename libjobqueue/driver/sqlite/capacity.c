@@ -35,13 +35,16 @@ int jobq__sqlite_capacity(void *store, jobq_capacity_params *params)
     return params->read ? jobq__sqlite_leave(store, rc) : jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* The count excludes the new job, which is not in one of the tables of waiting jobs yet. */
+/* Uses up one unit of the queue's capacity for a new job. Returns JOBQ_EFULL if there is none,
+ * unless `force` is set. Call it before the job is added to a table of waiting jobs, or the job
+ * would be counted twice. */
 int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force)
 {
     enum { CAPACITY, REMAINING, COLUMNS };
     int64_t row[COLUMNS] = {0}, size = 0, remaining;
     int rc;
 
+    /* A bulk push need not look up again that its queue has no limit. */
     if (queue == store->unlimited_queue)
         return 0;
     rc = jobq__sqlite_select(store, SQL_GET_CAPACITY, ARGS(INTEGER(queue)), row, COLUMNS);

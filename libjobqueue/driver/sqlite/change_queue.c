@@ -16,9 +16,11 @@ typedef struct {
     int64_t source, target;
 } queue_ids;
 
-/* Takes a waiting job out of the source queue, so that it no longer counts against the limits
- * there. */
-static int leave_source(sqlite_store *store, int64_t seq, int64_t state, int64_t available_at_ms)
+/* Takes a waiting job out of the source queue, and returns its share of the concurrency limits
+ * there (its admission). Waiting for a limit can have raised the due time by which the job is
+ * ordered, so that is set back to `available_at_ms`. */
+static int remove_from_source(sqlite_store *store, int64_t seq, int64_t state,
+                              int64_t available_at_ms)
 {
     const sqlite_args args =
         ARGS(INTEGER(seq), INTEGER(available_at_ms), INTEGER(state == JOBQ_BLOCKED));
@@ -28,8 +30,9 @@ static int leave_source(sqlite_store *store, int64_t seq, int64_t state, int64_t
     return rc ? rc : jobq__sqlite_revoke_admission(store, seq);
 }
 
-/* A move succeeds even if it exceeds the capacity of the target. */
-static int enter_target(sqlite_store *store, int64_t seq, int64_t state, queue_ids queues)
+/* Assigns the job and its stored key-value pairs (attachments) to the target queue, even if that
+ * exceeds its capacity. A job that is subject to limits becomes blocked instead of ready. */
+static int add_to_target(sqlite_store *store, int64_t seq, int64_t state, queue_ids queues)
 {
     const sqlite_args args = ARGS(INTEGER(seq), INTEGER(queues.target), INTEGER(queues.source));
     int rc = jobq__sqlite_take_capacity(store, queues.target, /* force */ true);
@@ -42,11 +45,13 @@ static int enter_target(sqlite_store *store, int64_t seq, int64_t state, queue_i
                                         state == JOBQ_DELAYED ? ENTRY_DELAYED : ENTRY_READY);
 }
 
-/* Moves the job change->ids[i], or stores in change->results[i] why it cannot be moved. */
+/* Moves the job change->ids[i], or stores in change->results[i] why it cannot be moved. Returns an
+ * error only if the database fails. The fence is the job's delivery count as the caller read it,
+ * which reveals whether the job has run since. */
 static int move_job(sqlite_store *store, const jobq_queue_change *change, queue_ids queues,
                     size_t i)
 {
-    enum { SEQ, STATE, RESULT, COLUMNS };
+    enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };
     int64_t job[COLUMNS];
     const int found = jobq__sqlite_select(
         store, SQL_FIND_JOB_TO_CHANGE,
@@ -55,19 +60,19 @@ static int move_job(sqlite_store *store, const jobq_queue_change *change, queue_
              INTEGER(change->fences[i])),
         job, COLUMNS);
 
-    change->results[i] = found > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
+    change->results[i] = found > 0 ? (int)job[REFUSAL_CODE] : JOBQ_ENOTFOUND;
     if (found < 0)
         return found;
     if (change->results[i] != 0 || change->dry_run)
         return 0;
 
     if (!change->dead) {
-        const int rc = leave_source(store, job[SEQ], job[STATE], change->available_at_ms[i]);
+        const int rc = remove_from_source(store, job[SEQ], job[STATE], change->available_at_ms[i]);
 
         if (rc < 0)
             return rc;
     }
-    return enter_target(store, job[SEQ], job[STATE], queues);
+    return add_to_target(store, job[SEQ], job[STATE], queues);
 }
 
 int jobq__sqlite_change_queue(void *store, jobq_queue_change *change)

@@ -20,49 +20,53 @@
 
 /* A frame is one page in the write-ahead log (WAL). */
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
-/* The file that reserves disk space (space.c) must grow with the database. Its size is checked
- * whenever the length of the WAL has changed by this many frames. */
+/* The reserve file occupies disk space that is released when the disk is nearly full (space.c). It
+ * must grow with the database. Its size is checked whenever the length of the WAL has changed by
+ * this many frames. */
 enum { RESERVE_CHECK_FRAMES = 64 };
 enum { OPEN_FLAGS = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE };
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
 static pthread_mutex_t stores_lock = PTHREAD_MUTEX_INITIALIZER;
-static sqlite_store *stores;
+static sqlite_store *open_stores;
 static pthread_once_t fork_once = PTHREAD_ONCE_INIT;
 static bool forking; /* atomic; gives a fork priority over threads that start new calls */
 
-/* Takes exclusive use of the store. Only a call and a fork in another thread compete for it. */
+/* Takes exclusive use of the store. A store serves one call at a time, so the only competitor of a
+ * call is a fork in another thread, and a sleeping spin lock is enough. */
 static void lock_store(sqlite_store *store, bool for_fork)
 {
     const struct timespec pause = {.tv_nsec = 100000};
 
     while ((!for_fork && __atomic_load_n(&forking, __ATOMIC_RELAXED)) ||
-           __atomic_exchange_n(&store->busy, 1, __ATOMIC_ACQUIRE))
+           __atomic_exchange_n(&store->in_use, 1, __ATOMIC_ACQUIRE))
         nanosleep(&pause, NULL);
 }
 
 static void unlock_store(sqlite_store *store)
 {
-    __atomic_store_n(&store->busy, 0, __ATOMIC_RELEASE);
+    __atomic_store_n(&store->in_use, 0, __ATOMIC_RELEASE);
 }
 
 static void disconnect(sqlite_store *store)
 {
     jobq__sqlite_finalize_statements(store);
-    /* Only an open connection shows that the WAL belongs to the old file. That file may have been
-     * renamed, so it gets the WAL's content first. */
+    /* If the database file was replaced, delete its WAL, which would corrupt the new file. That
+     * must happen before closing, because only this connection's locks prove that the WAL is the
+     * old file's. The checkpoint first saves its content, in case that file was only renamed. */
     if (store->db && store->inode && !jobq__sqlite_is_same_file(store)) {
         sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
         jobq__sqlite_remove_orphaned_wal(store);
     }
 
     sqlite3_close(store->db);
+    /* Forget everything that was cached about the database. */
     store->schema_cookie = 0;
-    store->checked_version = -1;
+    store->polled_data_version = -1;
     store->db = NULL;
     store->broken = false;
-    store->queue_count = 0;
+    store->queue_cache_insertions = 0;
 }
 
 /* SQLite records its file locks in process memory, so a child that inherited an open connection
@@ -72,7 +76,7 @@ static void before_fork(void)
 {
     pthread_mutex_lock(&stores_lock);
     __atomic_store_n(&forking, true, __ATOMIC_RELAXED);
-    for (sqlite_store *store = stores; store; store = store->next) {
+    for (sqlite_store *store = open_stores; store; store = store->next) {
         lock_store(store, /* for_fork */ true);
         if (store->in_memory)
             continue;
@@ -84,7 +88,7 @@ static void before_fork(void)
 
 static void after_fork(void)
 {
-    for (sqlite_store *store = stores; store; store = store->next)
+    for (sqlite_store *store = open_stores; store; store = store->next)
         unlock_store(store);
     __atomic_store_n(&forking, false, __ATOMIC_RELAXED);
     pthread_mutex_unlock(&stores_lock);
@@ -96,15 +100,17 @@ static void install_fork_handlers(void)
     jobq__fork_register(before_fork, after_fork);
 }
 
+/* Adds the store to the list that the fork handlers use. `link` is the address of the pointer to
+ * the store, which allows removing it without a search. */
 void jobq__sqlite_register(sqlite_store *store)
 {
     pthread_once(&fork_once, install_fork_handlers);
     pthread_mutex_lock(&stores_lock);
-    store->next = stores;
-    store->link = &stores;
-    if (stores)
-        stores->link = &store->next;
-    stores = store;
+    store->next = open_stores;
+    store->link = &open_stores;
+    if (open_stores)
+        open_stores->link = &store->next;
+    open_stores = store;
     pthread_mutex_unlock(&stores_lock);
 }
 
@@ -154,7 +160,8 @@ static int check_encoding(sqlite_store *store)
                                    "use a separate file for the queue");
 }
 
-/* Changing the journal mode needs an exclusive lock and does not always call the busy handler. */
+/* Switches to WAL mode. That needs an exclusive lock, for which SQLite does not always call the
+ * busy handler, so this function retries by itself. */
 static int enable_wal(sqlite_store *store)
 {
     char mode[16] = "";
@@ -182,7 +189,7 @@ static int enable_wal(sqlite_store *store)
  *
  * A checkpoint also runs when the WAL has half the size of the free space. The next transaction can
  * then reuse the WAL, and the database still has room for the pages that are copied into it. */
-static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames)
+static int checkpoint_if_needed(void *user_data, sqlite3 *db, const char *name, int frames)
 {
     sqlite_store *store = user_data;
 
@@ -193,7 +200,7 @@ static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames
     return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
 }
 
-static int configure(sqlite_store *store, bool may_create)
+static int configure_and_ensure_schema(sqlite_store *store, bool may_create)
 {
     int rc;
 
@@ -207,12 +214,13 @@ static int configure(sqlite_store *store, bool may_create)
     if (rc < 0)
         return rc;
 
-    sqlite3_wal_hook(store->db, checkpoint, store);
-    /* With these values the first commit checks the reserve file, and a read does not. */
+    sqlite3_wal_hook(store->db, checkpoint_if_needed, store);
+    /* jobq__sqlite_leave checks the reserve file when these two differ by RESERVE_CHECK_FRAMES. The
+     * negative start makes that true as soon as the first commit sets wal_frames. */
     store->wal_frames = store->reserve_checked_at = -RESERVE_CHECK_FRAMES;
     rc = jobq__sqlite_set_sync(store, store->full_sync);
     if (rc == 0)
-        rc = jobq__sqlite_record_inode(store);
+        rc = jobq__sqlite_remember_inode(store);
     if (rc < 0)
         return rc;
     return store->migrate || may_create ? jobq__sqlite_migrate(store)
@@ -236,7 +244,7 @@ static int setup_locked_error(const sqlite_store *store)
 
 static int connect_to_file(sqlite_store *store, bool may_create)
 {
-    int rc = jobq__sqlite_check_file(store, store->migrate || may_create);
+    int rc = jobq__sqlite_prepare_file(store, store->migrate || may_create);
 
     if (rc < 0)
         return rc;
@@ -244,7 +252,7 @@ static int connect_to_file(sqlite_store *store, bool may_create)
     if (sqlite3_open_v2(store->path, &store->db, OPEN_FLAGS, jobq__sqlite_vfs()))
         rc = jobq__sqlite_error(store, "opening the database");
     else
-        rc = configure(store, may_create);
+        rc = configure_and_ensure_schema(store, may_create);
     return rc == JOBQ_EBUSY ? setup_locked_error(store) : rc;
 }
 
@@ -266,7 +274,9 @@ static int connect_store(sqlite_store *store, bool may_create)
     return rc;
 }
 
-/* `may_create` is set for an explicit migration, which may create the file and the tables. */
+/* Locks the store, sets the call's deadline and connects if necessary. After an error the store is
+ * unlocked again. With `may_create`, the file and the tables are created even if automatic
+ * migration is off. */
 static int enter(sqlite_store *store, bool may_create)
 {
     int rc = 0;
@@ -279,6 +289,7 @@ static int enter(sqlite_store *store, bool may_create)
         rc = jobq__sqlite_file_replaced_error(store, SQLITE_OK);
     if (rc < 0)
         return jobq__sqlite_leave(store, rc);
+    /* Statistics from an application's ANALYZE would make the query planner scan tables. */
     jobq__sqlite_discard_statistics(store);
     return 0;
 }
@@ -288,9 +299,12 @@ int jobq__sqlite_enter(sqlite_store *store)
     return enter(store, /* may_create */ false);
 }
 
+/* Ends a call: unlocks the store and returns `rc`. It first acts on the flags disk_full and broken,
+ * which an error during the call may have set (error.c). */
 int jobq__sqlite_leave(sqlite_store *store, int rc)
 {
-    /* If the WAL cannot grow, no commit succeeds and triggers the checkpoint that would help. */
+    /* A checkpoint lets SQLite reuse the WAL's space. It normally follows a commit, but on a full
+     * disk no commit succeeds. */
     if (store->disk_full && store->db)
         sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
     store->disk_full = false;

@@ -15,6 +15,8 @@ int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out)
     return jobq__sqlite_select_integer(store, SQL_GET_CONTROL_VERSION, NO_ARGS, version_out);
 }
 
+/* Applies a pause, resume or restart. Each statement uses only the arguments that it needs. The
+ * attribution says who paused the queue and why. */
 static int apply_control(sqlite_store *store, const jobq_control *control)
 {
     static const char *const statements[] = {[JOBQ_CONTROL_PAUSE] = SQL_PAUSE,
@@ -28,6 +30,7 @@ static int apply_control(sqlite_store *store, const jobq_control *control)
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }
 
+/* Reads the active pauses and the two counters into `control`. */
 static int read_control(sqlite_store *store, jobq_control *control)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_CONTROL, ARGS(INTEGER(control->now_ms)));
@@ -49,7 +52,8 @@ int jobq__sqlite_control(void *store, jobq_control *control)
     return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control));
 }
 
-/* Makes the waiting job whose primary key is `seq` dead, or deletes it. */
+/* Takes a waiting job out of its queue, and makes it dead or deletes it. Its end is reported in the
+ * journal, the event log from which limits and batches are updated. `seq` is its primary key. */
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
@@ -70,8 +74,9 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
     return rc ? rc : jobq__sqlite_add_failure_hook(store, params->failure_hook, now_ms);
 }
 
-/* Only its worker can stop a reserved job, so this stores a request for it, or withdraws one. */
-static int cancel_reserved(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
+/* Stores or withdraws a request to cancel a reserved job, which only its worker can stop. A soft
+ * request asks the handler to stop, and a hard one interrupts it. */
+static int update_cancel_request(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int request = params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     int rc;
@@ -82,7 +87,12 @@ static int cancel_reserved(sqlite_store *store, const jobq_cancel_params *params
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }
 
-static int cancel(sqlite_store *store, jobq_cancel_params *params)
+/* Cancels one job. Returns an error only if the database fails. The outcome is in params->result:
+ * - 0: the job was waiting, and has ended.
+ * - JOBQ_EEXISTS: the job is reserved, so it has not ended yet.
+ * - JOBQ_ENOTFOUND: there is no such unfinished job, or the options exclude it. One option excludes
+ *   jobs with attachments, which are stored data such as intermediate results. */
+static int cancel_job(sqlite_store *store, jobq_cancel_params *params)
 {
     enum { SEQ, IS_RESERVED, HAS_ATTACHMENTS, COLUMNS };
     int64_t job[COLUMNS];
@@ -98,8 +108,8 @@ static int cancel(sqlite_store *store, jobq_cancel_params *params)
         return 0;
 
     if (job[IS_RESERVED]) {
-        params->result = JOBQ_EEXISTS; /* tells the caller that the job has not ended yet */
-        return params->only_waiting ? 0 : cancel_reserved(store, params, job[SEQ]);
+        params->result = JOBQ_EEXISTS;
+        return params->only_waiting ? 0 : update_cancel_request(store, params, job[SEQ]);
     }
     params->result = 0;
     return cancel_waiting(store, params, job[SEQ]);
@@ -112,13 +122,14 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count && rc >= 0; i++)
-        rc = cancel(store, &jobs[i]);
+        rc = cancel_job(store, &jobs[i]);
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Deletes up to `limit` waiting jobs. With keeps_attached, it stops at a job that has attachments
- * (stored steps or signals), and leaves the rest to the caller. */
-static int clear(sqlite_store *store, jobq_clear_params *params)
+/* Deletes up to `limit` waiting jobs, and sets `more` if it reached that limit. With
+ * keeps_attached, it stops at the first job that has attachments, and leaves the rest to the
+ * caller. */
+static int clear_queue(sqlite_store *store, jobq_clear_params *params)
 {
     enum { SEQ, HAS_ATTACHMENTS, COLUMNS };
     int64_t queue, job[COLUMNS];
@@ -146,5 +157,5 @@ int jobq__sqlite_clear(void *store, jobq_clear_params *params)
 {
     const int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, clear(store, params));
+    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, clear_queue(store, params));
 }

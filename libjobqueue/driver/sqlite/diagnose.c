@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Read-only checks for `jobqueue doctor`: file system, permissions and settings.
+ *
+ * Each check adds its findings to the report. A problem is a finding too, so a check returns an
+ * error only if it could not run.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -52,7 +55,9 @@ static int check_free_space(const sqlite_store *store, jobq_diagnose_params *rep
 
 /* ---- permissions ----------------------------------------------------------------------------- */
 
-static int check_owner(const char *path, const struct stat *database, jobq_diagnose_params *report)
+/* Checks the permissions and the owner of the -wal or -shm file, if it exists. */
+static int check_companion_file(const char *path, const struct stat *database,
+                                jobq_diagnose_params *report)
 {
     struct stat st;
 
@@ -70,6 +75,7 @@ static int check_owner(const char *path, const struct stat *database, jobq_diagn
     return 0;
 }
 
+/* Reports a failed access() of the database file. errno must still be that of the call. */
 static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *report)
 {
     const bool read_only_mount = errno == EROFS;
@@ -81,6 +87,8 @@ static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *re
         "%s cannot be written by this user: %s", store->path, strerror(errno));
 }
 
+/* Checks that this user can write the database, and that it is not open to more users than those
+ * who can write to its directory. */
 static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
 {
     struct stat st;
@@ -98,13 +106,14 @@ static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
             report, JOBQ_DIAGNOSE_PROBLEM, "access",
             "make the directory writable: SQLite creates the -wal and -shm files there",
             "this user cannot create files in %s: %s", store->directory, strerror(errno));
-    else if (st.st_mode & (S_IRWXG | S_IRWXO) & ~jobq__sqlite_shared_mode(store, NULL))
+    else if (st.st_mode & (S_IRWXG | S_IRWXO) &
+             ~jobq__sqlite_mode_for_directory_writers(store, NULL))
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "mode",
                                "run `chmod 0600` on it, unless other users need access",
                                "users other than its owner can open %s (mode %04o)", store->path,
                                (unsigned)st.st_mode & 07777);
-    rc = rc ? rc : check_owner(store->wal_path, &st, report);
-    return rc ? rc : check_owner(store->shm_path, &st, report);
+    rc = rc ? rc : check_companion_file(store->wal_path, &st, report);
+    return rc ? rc : check_companion_file(store->shm_path, &st, report);
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
@@ -158,6 +167,7 @@ int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
         return rc;
     rc = check_settings(store, report);
     rc = rc ? rc : jobq__sqlite_diagnose_version(store, report);
+    /* The version check returns 1 for a current schema, which is not an error. */
     rc = rc < 0 ? rc : check_wal(store, report);
     return jobq__sqlite_leave(store, rc);
 }

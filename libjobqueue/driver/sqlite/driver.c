@@ -37,7 +37,7 @@ static bool set_paths(sqlite_store *store, jobq_slice path)
     store->path = copy_with_suffix(p, path.n, "");
     store->wal_path = copy_with_suffix(p, path.n, "-wal");
     store->shm_path = copy_with_suffix(p, path.n, "-shm");
-    store->reserve_path = copy_with_suffix(p, path.n, "-reserve");
+    store->reserve_path = copy_with_suffix(p, path.n, "-reserve"); /* spare disk space */
     store->directory =
         directory_length ? copy_with_suffix(p, directory_length, "") : copy_with_suffix(".", 1, "");
     return store->path && store->wal_path && store->shm_path && store->reserve_path &&
@@ -128,22 +128,25 @@ static int diagnose_memory_store(void *store, jobq_diagnose_params *report)
                              "jobs are stored in this process's memory and are lost when it exits");
 }
 
-/* Workers schedule maintenance by the real clock and would not notice the jump, so maintenance runs
- * here to make the jobs that are now due ready. */
+/* Moves a memory store's clock forward, for tests. Workers schedule maintenance by the real clock
+ * and would not notice the jump, so maintenance runs here to make the jobs that are now due
+ * ready. */
 static int advance_time(void *handle, int64_t ms)
 {
     sqlite_store *store = handle;
     jobq_maintenance maintenance = {.limit = INT32_MAX};
 
     store->clock_offset_ms += ms;
-    store->cleanup_checked_us = 0;
+    store->cleanup_checked_us = 0; /* also look for unused queues at once */
     return jobq__sqlite_maintain(store, &maintenance);
 }
 
 /* ---- the operation tables -------------------------------------------------------------------- */
 
-/* A forked child can close its copy of a store: the fork handler has closed a file's connection,
- * and a memory store shares nothing with the parent. */
+/* The members that both tables share. JOBQ__OPERATION_LIST expands to `.push = jobq__sqlite_push,`
+ * and so on for each standard operation. after_fork can simply close the child's copy of a store:
+ * the fork handler has closed a file's connection, and a memory store shares nothing with the
+ * parent. */
 /* clang-format off */
 #define COMMON_MEMBERS \
     .max_batch = MAX_BATCH, \

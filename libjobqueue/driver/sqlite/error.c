@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Translates SQLite's result codes to the library's errors.
+ *
+ * The public functions set the thread's last error and return its code. `native` is SQLite's
+ * extended result code or an errno value.
  */
 #include <errno.h>
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
 
-static const char locked[] = "the database is locked by another connection; timed out waiting";
+static const char locked_message[] =
+    "the database is locked by another connection; timed out waiting";
 
 /* If `disconnect` is set, the connection is closed after the call and the next call reopens it. */
 static const struct {
@@ -15,8 +19,8 @@ static const struct {
     bool disconnect;
     const char *message; /* NULL: SQLite's own message */
 } error_map[] = {
-    {SQLITE_BUSY, JOBQ_EBUSY, JOBQ__RETRYABLE, false, locked},
-    {SQLITE_LOCKED, JOBQ_EBUSY, JOBQ__RETRYABLE, false, locked},
+    {SQLITE_BUSY, JOBQ_EBUSY, JOBQ__RETRYABLE, false, locked_message},
+    {SQLITE_LOCKED, JOBQ_EBUSY, JOBQ__RETRYABLE, false, locked_message},
     {SQLITE_FULL, JOBQ_EIO, JOBQ__RETRYABLE, true, "the disk is full"},
     {SQLITE_READONLY, JOBQ_EIO, 0, true, "the file or its directory is read-only"},
     {SQLITE_PERM, JOBQ_EIO, 0, true, "permission denied"},
@@ -49,7 +53,8 @@ static bool is_disk_full(const sqlite_store *store)
     return jobq__sqlite_free_bytes(store) < MIN_FREE_BYTES;
 }
 
-/* SQLite also reports "cannot open" for a read-only file system, and "I/O error" for a full one. */
+/* Returns a more specific result code if the state of the disk explains the failure. SQLite reports
+ * only "cannot open" for a read-only file system, and "I/O error" for a full one. */
 static int refine_code(const sqlite_store *store, int native)
 {
     const int primary = native & PRIMARY_CODE_MASK;
@@ -61,13 +66,18 @@ static int refine_code(const sqlite_store *store, int native)
     return native;
 }
 
+/* Translates the connection's last error. `activity` is a phrase such as "pushing a job". Also sets
+ * store->broken and store->disk_full, which make jobq__sqlite_leave disconnect or free space when
+ * the call ends. */
 int jobq__sqlite_error(sqlite_store *store, const char *activity)
 {
-    /* Without a connection, SQLite reports "out of memory". */
+    /* store->db is NULL if opening ran out of memory. SQLite then returns SQLITE_NOMEM. */
     const int native = refine_code(store, sqlite3_extended_errcode(store->db));
     const int primary = native & PRIMARY_CODE_MASK;
     size_t i = 0;
 
+    /* If the file was replaced, that is the likely cause of any error except a lock timeout. The
+     * inode is 0 until the file has been opened. */
     if (store->db && primary != SQLITE_BUSY && store->inode && !jobq__sqlite_is_same_file(store))
         return jobq__sqlite_file_replaced_error(store, native);
     while (error_map[i].primary_code != primary && error_map[i].primary_code != SQLITE_ERROR)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: one transaction that records the outcomes of a worker's finished jobs (settle.c),
- * stores the list of its running jobs, and reserves its next jobs (reserve.c).
+ * The exchange: one transaction that settles a worker's finished jobs, that is, records their
+ * outcomes (settle.c), stores the list of its running jobs, and reserves its next jobs (reserve.c).
  *
  * It also tells the worker when maintenance is next due, and whether a pause, restart or cancel
  * request has arrived (the control version). SQLite has a single write lock, so a worker that has
@@ -25,10 +25,10 @@ static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange)
 }
 
 /* Fills in the output of an exchange that has nothing to record or reserve. Takes no lock. */
-static int report_idle(sqlite_store *store, jobq_exchange *exchange)
+static int read_status_only(sqlite_store *store, jobq_exchange *exchange)
 {
     sqlite_worker worker;
-    int rc = jobq__sqlite_report_status(store, exchange, /* reserved */ 0);
+    int rc = jobq__sqlite_read_queue_statuses(store, exchange, /* reserved */ 0);
 
     rc = rc ? rc : jobq__sqlite_find_worker(store, exchange->worker, &worker);
     if (rc != 0)
@@ -37,40 +37,42 @@ static int report_idle(sqlite_store *store, jobq_exchange *exchange)
                                  &exchange->next_due_ms);
 }
 
+/* Runs the exchange once, in the cheapest way that is safe:
+ * - With outcomes or running jobs to store, it uses a durable transaction.
+ * - Otherwise it first looks for a ready job without a lock, and writes only if there is one. */
 static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
 {
-    const jobq__sql_batch_end before = jobq__sql_end_of_batch(exchange->out);
+    const jobq__sql_batch_end output_end = jobq__sql_end_of_batch(exchange->out);
     int rc;
 
     if (jobq__exchange_must_persist(exchange)) {
         rc = jobq__sqlite_begin(store);
     } else {
         const size_t queue_count = exchange->want ? exchange->queue_count : 0;
-        int64_t due_ms;
+        int64_t unused_due_ms;
         const int has_ready_job =
-            jobq__sqlite_poll(store, exchange->queues, queue_count, /* include_rounds */ false,
-                              &due_ms, &exchange->control_version);
+            jobq__sqlite_poll(store, exchange->queues, queue_count, /* include_coordinator */ false,
+                              &unused_due_ms, &exchange->control_version);
 
         if (has_ready_job < 0)
             return has_ready_job;
         if (!has_ready_job)
-            return report_idle(store, exchange);
+            return read_status_only(store, exchange);
         /* A reservation alone needs no fsync, because losing it only leaves the jobs ready. */
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     }
 
     if (rc == 0)
-        rc = jobq__sqlite_finish(store, settle_and_reserve(store, exchange));
+        rc = jobq__sqlite_end_transaction(store, settle_and_reserve(store, exchange));
     if (rc < 0) /* the reservations were rolled back, so the worker must not get these jobs */
-        jobq__sql_truncate_batch(exchange->out, before);
+        jobq__sql_truncate_batch(exchange->out, output_end);
     return rc;
 }
 
 /* Whether the exchange failed because the store is inconsistent, for example after a manual edit.
- * If a job has more than one row in jobqueue_ready and jobqueue_rescued, reserving it twice
- * violates the primary key of jobqueue_reserved. The caller then deletes the extra rows and
- * retries. */
-static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
+ * If a job has more than one row in the tables of ready jobs, reserving it twice violates the
+ * primary key of jobqueue_reserved. The caller then deletes the extra rows and retries. */
+static bool failed_on_duplicate_row(const jobq_exchange *exchange, int rc)
 {
     struct jobq_error error;
 
@@ -80,6 +82,8 @@ static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
     return (error.native & PRIMARY_CODE_MASK) == SQLITE_CONSTRAINT;
 }
 
+/* Sets exchange->settled if the outcomes were committed. There is only one transaction, so that is
+ * the case exactly if the call succeeds. */
 int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
 {
     int rc = jobq__sqlite_enter(store);
@@ -90,7 +94,7 @@ int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
 
     exchange->now_ms = jobq__sqlite_clock_ms(store);
     rc = try_exchange(store, exchange);
-    if (is_duplicate_entry(exchange, rc)) {
+    if (failed_on_duplicate_row(exchange, rc)) {
         rc = jobq__sqlite_delete_stale_entries(store, exchange->queues, exchange->queue_count);
         rc = rc ? rc : try_exchange(store, exchange);
     }

@@ -45,6 +45,8 @@ static const sqlite_file_system file_systems[] = {
     {"Btrfs", NULL, 0x9123683e, JOBQ_DIAGNOSE_OK},
     {"ZFS", NULL, 0x2fc12fc1, JOBQ_DIAGNOSE_OK}};
 
+/* Returns the file system of the database's directory, or NULL with errno set. An unknown type is
+ * accepted, and has no name. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 {
     static const sqlite_file_system other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
@@ -58,6 +60,7 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
     return &other;
 }
 
+/* Returns the free disk space, or UINT64_MAX if it is unknown or the store is in memory. */
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store)
 {
     struct statvfs fs;
@@ -88,8 +91,13 @@ static int check_file_system(const sqlite_store *store)
     return 0;
 }
 
-/* In a sticky directory such as /tmp, nobody can replace another user's files. */
-mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out)
+/* Returns the permissions to give to the group and to others: read and write if they can write to
+ * the database's directory, because they could then replace the file anyway. For example, a
+ * directory with mode 0775 yields 0060. A sticky directory such as /tmp yields 0, because nobody
+ * can replace another user's files there.
+ *
+ * If the result is not 0, the optional *group_out is the directory's group. */
+mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out)
 {
     struct stat directory;
     mode_t writers;
@@ -114,9 +122,10 @@ static int create_file(const sqlite_store *store)
         return errno == EEXIST ? 0
                                : jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno,
                                                          store, strerror(errno));
-    /* Whoever can write to the directory could replace the file anyway. With a default ACL, the
-     * group's bits are the mask, which enables the inherited entries. */
-    shared = jobq__sqlite_shared_mode(store, &group);
+    /* Share the file with those who can write to the directory. Setting the group's bits also
+     * enables ACL entries that the file has inherited. A failure is harmless, and `(void)!`
+     * silences the warning about the unused result. */
+    shared = jobq__sqlite_mode_for_directory_writers(store, &group);
     if (shared != 0) {
         (void)!fchown(fd, (uid_t)-1, group);
         fchmod(fd, 0600 | shared);
@@ -136,7 +145,7 @@ static bool has_access(const char *path, int mode)
 
 /* Rejects a read-only user who would create the -wal and -shm files. They would belong to that user
  * and prevent the database's owner from writing. */
-static int check_reader(const sqlite_store *store)
+static int reject_read_only_user(const sqlite_store *store)
 {
     if (has_access(store->path, W_OK) || !has_access(store->path, R_OK) ||
         has_access(store->wal_path, F_OK) || !has_access(store->directory, W_OK))
@@ -157,8 +166,8 @@ static bool has_orphaned_wal(const sqlite_store *store)
     return st.st_size == 0 || jobq__sqlite_is_shm_of_other_file(store, st.st_ino);
 }
 
-/* SQLite finds the -wal and -shm files by name, so it would apply those of the old database to the
- * new one and corrupt it.
+/* Deletes leftover -wal and -shm files. SQLite finds them by name, so it would apply those of the
+ * old database to the new one and corrupt it.
  *
  * The check is repeated under a lock on the directory, because another process may have just
  * cleaned up and created the new database's files, which must not be deleted. */
@@ -175,7 +184,9 @@ void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store)
     close(fd);
 }
 
-int jobq__sqlite_check_file(sqlite_store *store, bool create)
+/* Runs before SQLite opens the database. Checks the platform, the file system and the file, removes
+ * leftovers of an earlier database, and creates a missing file if `create` is set. */
+int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
 {
     struct stat st;
     int rc;
@@ -204,9 +215,10 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
         return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
                                        S_ISDIR(st.st_mode) ? "is a directory, not a file"
                                                            : "is not a regular file");
-    return check_reader(store);
+    return reject_read_only_user(store);
 }
 
+/* Returns whether the path still leads to the file that jobq__sqlite_remember_inode saw. */
 bool jobq__sqlite_is_same_file(const sqlite_store *store)
 {
     struct stat st;
@@ -216,7 +228,7 @@ bool jobq__sqlite_is_same_file(const sqlite_store *store)
     return stat(store->path, &st) == 0 && st.st_dev == store->device && st.st_ino == store->inode;
 }
 
-int jobq__sqlite_record_inode(sqlite_store *store)
+int jobq__sqlite_remember_inode(sqlite_store *store)
 {
     struct stat st;
 

@@ -1,36 +1,39 @@
 /* SPDX-License-Identifier: MIT
  *
- * Steps that several operations share: looking up a queue's id, adding and removing a job's index
- * entry, appending to its history, and deleting it. A job's index entry is its row in
- * jobqueue_ready, jobqueue_rescued, jobqueue_delayed or jobqueue_blocked. `seq` is the job's
- * primary key.
+ * Helpers that several operations share: looking up a queue's id, adding and removing a job's index
+ * entry, appending to its history, and deleting it. A job's index entry is its row in the table of
+ * its state: jobqueue_ready, jobqueue_delayed, jobqueue_rescued (recovered from a dead worker) or
+ * jobqueue_blocked (waiting for a concurrency or rate limit). `seq` is the job's primary key.
  */
 #include <string.h>
 
 #include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Adds an id to the cache. That is a ring buffer, in which a new entry replaces the oldest. */
 static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)
 {
-    sqlite_queue *queue = &store->queues[store->queue_count % CACHED_QUEUES];
+    sqlite_queue *queue = &store->queue_cache[store->queue_cache_insertions % CACHED_QUEUES];
 
     if (name.n >= sizeof(queue->name))
         return;
-    store->queue_count++;
+    store->queue_cache_insertions++;
     memcpy(queue->name, name.p, name.n);
     queue->name_length = name.n;
     queue->id = id;
 }
 
+/* Returns 0 if the name is not in the cache. */
 static int64_t cached_queue_id(const sqlite_store *store, jobq_slice name)
 {
-    for (size_t i = 0; i < store->queue_count && i < CACHED_QUEUES; i++)
-        if (store->queues[i].name_length == name.n &&
-            memcmp(store->queues[i].name, name.p, name.n) == 0)
-            return store->queues[i].id;
+    for (size_t i = 0; i < store->queue_cache_insertions && i < CACHED_QUEUES; i++)
+        if (store->queue_cache[i].name_length == name.n &&
+            memcmp(store->queue_cache[i].name, name.p, name.n) == 0)
+            return store->queue_cache[i].id;
     return 0;
 }
 
+/* Looks up a queue's id. A missing queue is inserted if `create` is set, and otherwise yields 0. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out)
 {
     int rc;
@@ -57,7 +60,8 @@ int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry 
                                              [ENTRY_DELAYED] = SQL_ADD_TO_DELAYED};
     const int rc = jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
 
-    /* The statement inserts nothing for a job that must first pass the limits of its group. */
+    /* SQL_ADD_TO_READY inserts nothing for a job that must first pass a limit. Such a job is
+     * blocked instead. */
     if (rc == 0 && entry == ENTRY_READY && sqlite3_changes(store->db) == 0)
         return jobq__sqlite_block(store, seq);
     return rc;
@@ -79,6 +83,7 @@ int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq)
     return 0;
 }
 
+/* Makes a delayed job due now. Does nothing if the job is not delayed. */
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms)
 {
     int rc = jobq__sqlite_execute(store, SQL_REMOVE_FROM_DELAYED, ARGS(INTEGER(seq)));
@@ -99,24 +104,27 @@ int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
     return rc ? rc : jobq__sqlite_execute(store, SQL_TRIM_HISTORY, ARGS(INTEGER(seq)));
 }
 
-int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
+int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
 }
 
-/* Most jobs are simple: they have no unique key and no rows in other tables. One statement deletes
- * such a job, unless its end must first be reported in the journal (journal.c). Running the extra
- * statements for other jobs in a DELETE trigger would reduce the throughput of all jobs by a
- * fifth. */
+/* Deletes a job whose index entry is already gone. If a limit or a batch depends on the job, its
+ * end (`event`, with the result `data`) is reported in the journal, the queue's event log.
+ *
+ * The cases are tried from the cheapest to the most expensive. A DELETE trigger would be simpler,
+ * but would reduce the throughput of all jobs by a fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
     const sqlite_change change = {.event = event, .data = data, .is_deletion = true};
+    /* Most jobs have nothing to report, no unique key and no rows in other tables. */
     int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
                                   ARGS(INTEGER(seq), INTEGER(/* is_reported */ false)));
 
     if (rc < 0 || sqlite3_changes(store->db) > 0)
         return rc;
 
+    /* Others only need their end to be reported. */
     rc = jobq__sqlite_journal_change(store, seq, change);
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
@@ -124,11 +132,12 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
     if (rc < 0 || sqlite3_changes(store->db) > 0)
         return rc;
 
-    rc = jobq__sqlite_release_key(store, seq);
+    /* The rest need a full cleanup. */
+    rc = jobq__sqlite_release_unique_key(store, seq);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_ERROR, ARGS(INTEGER(seq)));
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_HISTORY, ARGS(INTEGER(seq)));
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(seq)));
-    return rc ? rc : jobq__sqlite_execute_without_attachments(store, SQL_DELETE_JOB, seq);
+    return rc ? rc : jobq__sqlite_delete_attachments_and_execute(store, SQL_DELETE_JOB, seq);
 }
 
 int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq)

@@ -18,6 +18,9 @@
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
+/* Writes a "change" entry and updates the job's admission flags: it keeps change.kept_flags and
+ * gains change.added_flags. Does nothing if the flags stay the same and there is no event to
+ * report. */
 int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change change)
 {
     const sqlite_args args =
@@ -30,11 +33,14 @@ int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change 
     return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
 }
 
+/* Clears the job's admission flags, so that it no longer counts against its limits. */
 int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_journal_change(store, seq, (sqlite_change){.kept_flags = 0});
 }
 
+/* Keeps jobs that are about to be blocked from overtaking their group after the system clock was
+ * set back, by raising their due time to that of the last blocked job. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq)
 {
     return jobq__sqlite_execute(
@@ -42,6 +48,8 @@ int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_
         ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__sqlite_clock_ms(store))));
 }
 
+/* Makes a job wait for an admission. A job that had one goes to the front of its group, so its
+ * flags are cleared only afterwards. A trigger counts the arrival. */
 int jobq__sqlite_block(sqlite_store *store, int64_t seq)
 {
     int rc = jobq__sqlite_keep_group_order(store, seq, seq);
@@ -50,32 +58,34 @@ int jobq__sqlite_block(sqlite_store *store, int64_t seq)
     return rc ? rc : jobq__sqlite_revoke_admission(store, seq);
 }
 
-/* Removes the first entry of the group from jobqueue_blocked, and adds 1 to *admitted if its job
- * became ready. Returns 1, or 0 if the group has no entry. */
+/* Admits the group's first blocked job and increments *admitted. A row of jobqueue_blocked whose
+ * job no longer matches is only deleted. Returns 1 if there was a row, 0 if not, or an error. */
 static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms, int64_t *admitted)
 {
-    enum { RANK, AVAILABLE_AT, SEQ, COLUMNS };
-    int64_t entry[COLUMNS];
+    enum { RANK, AVAILABLE_AT, SEQ, COLUMNS }; /* the sort key; RANK encodes the priority */
+    int64_t blocked[COLUMNS];
     sqlite_args args;
     int rc = jobq__sqlite_select(store, SQL_FIRST_BLOCKED,
-                                 ARGS(INTEGER(queue), STRING(admission->group)), entry, COLUMNS);
+                                 ARGS(INTEGER(queue), STRING(admission->group)), blocked, COLUMNS);
 
     if (rc <= 0)
         return rc;
 
-    args = ARGS(INTEGER(queue), STRING(admission->group), INTEGER(entry[RANK]),
-                INTEGER(entry[AVAILABLE_AT]), INTEGER(entry[SEQ]), INTEGER(admission->flags),
+    args = ARGS(INTEGER(queue), STRING(admission->group), INTEGER(blocked[RANK]),
+                INTEGER(blocked[AVAILABLE_AT]), INTEGER(blocked[SEQ]), INTEGER(admission->flags),
                 INTEGER(now_ms));
     rc = jobq__sqlite_execute(store, SQL_DELETE_BLOCKED, args);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_ADMIT_JOB, args);
     if (rc == 0 && sqlite3_changes(store->db) > 0) {
         *admitted += 1;
-        rc = jobq__sqlite_add_index_entry(store, entry[SEQ], ENTRY_READY);
+        rc = jobq__sqlite_add_index_entry(store, blocked[SEQ], ENTRY_READY);
     }
     return rc < 0 ? rc : 1;
 }
 
+/* Admits up to admission->count jobs of a group, and writes a shortfall entry if there are fewer.
+ * `mark` is a number that the coordinator wants back in that entry. */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms)
 {
@@ -138,8 +148,9 @@ int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *
     return rc;
 }
 
-/* A group has one row for all its arrivals. If more jobs have arrived since the row was read, it
- * stays, with the count of those. */
+/* Removes the arrivals that the coordinator has processed. A group has one row that counts them. If
+ * more jobs have arrived since it was read, the count is reduced instead of the row being
+ * deleted. */
 static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal_entry *arrival)
 {
     const sqlite_args args = ARGS(INTEGER(queue), STRING(arrival->group), INTEGER(arrival->count));
@@ -150,6 +161,8 @@ static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal
     return jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
 }
 
+/* Deletes the entries and arrivals that the coordinator has processed, and appends messages, which
+ * are opaque entries for its next run. position[0] is an entry's primary key. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit)
 {
     int rc = 0;

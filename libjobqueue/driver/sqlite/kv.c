@@ -10,8 +10,9 @@
  *    deletes the processed journal entries, makes blocked jobs ready ("admits" them) and releases
  *    the claim.
  *
- * Both also work without a claim, for plain reads and writes. A queue's status tells workers when
- * the coordinator must run next.
+ * The journal includes "arrivals", which count the jobs that have become blocked by a limit. Both
+ * calls also work without a claim (a token of 0), for plain reads and writes. A queue's status
+ * tells workers when the coordinator must run next.
  */
 #include "driver/sqlite/sql/queries/kv.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -47,9 +48,10 @@ static int read_state(sqlite_store *store, jobq_slice name, bool create, int64_t
     return rc < 0 ? rc : 0;
 }
 
-/* The queues are in priority order. If the worker got all the jobs that it wanted, the queues after
- * that of its last job are not reported. */
-int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
+/* Adds the status of each queue to the reply to a worker's fetch (`exchange`), which has reserved
+ * `reserved` jobs. The queues are in priority order. If the worker got all the jobs that it wanted,
+ * it has no use for the queues after that of its last job, so those are skipped. */
+int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
 {
     const bool has_enough = reserved > 0 && reserved == exchange->want;
 
@@ -69,6 +71,7 @@ int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, siz
 
 /* ---- kv_read --------------------------------------------------------------------------------- */
 
+/* Reads the key-value pairs of a range, until they reach range->limit or params->max_bytes. */
 static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *params,
                       jobq_kv_range *range)
 {
@@ -101,8 +104,10 @@ static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *pa
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 
-/* Reads the clock and the queue's state, and sets params->busy. */
-static int check_claim(sqlite_store *store, jobq_kv_read *params, bool create, queue_state *queue)
+/* Reads the clock and the queue's state. Sets params->busy if the caller wants the claim but
+ * another process holds it. */
+static int read_state_and_set_busy(sqlite_store *store, jobq_kv_read *params, bool create,
+                                   queue_state *queue)
 {
     int rc;
 
@@ -115,7 +120,7 @@ static int check_claim(sqlite_store *store, jobq_kv_read *params, bool create, q
 static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
 {
     queue_state queue;
-    int rc = check_claim(store, params, /* create */ params->claim != 0, &queue);
+    int rc = read_state_and_set_busy(store, params, /* create */ params->claim != 0, &queue);
 
     if (rc < 0 || params->busy)
         return rc;
@@ -146,8 +151,9 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
     if (!params->claim) {
         rc = jobq__sqlite_begin_read(store);
     } else {
-        /* If the claim is in force, taking the write lock would only delay its holder. */
-        rc = check_claim(store, params, /* create */ false, &queue);
+        /* Check without the write lock first, because taking that would delay the claim's holder.
+         * claim_and_read checks again under the lock. */
+        rc = read_state_and_set_busy(store, params, /* create */ false, &queue);
         if (rc < 0 || params->busy)
             return jobq__sqlite_leave(store, rc);
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
@@ -157,10 +163,10 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
-/* A successor is a job that waits for another job's unique key. The trigger that passes the key on
- * leaves it delayed even if it is due. This ends that delay, so that later jobs of its group are
- * not admitted before it. */
-static int promote_successors(sqlite_store *store, int64_t now_ms)
+/* Ends the delay of the jobs that are due, without waiting for maintenance. This matters for a job
+ * that has waited for another job's unique key: on getting the key it is stored as delayed, even if
+ * it is due. Later jobs would otherwise be admitted before it. */
+static int end_elapsed_delays(sqlite_store *store, int64_t now_ms)
 {
     jobq_maintenance params = {.now_ms = now_ms, .limit = JOBQ_KV_MAX_ITEMS};
     int64_t due_ms;
@@ -172,7 +178,8 @@ static int promote_successors(sqlite_store *store, int64_t now_ms)
     return jobq__sqlite_promote_due_jobs(store, &params);
 }
 
-/* Returns JOBQ_EFULL without setting the last error if the pushes do not fit but must. */
+/* Writes everything that the commit contains. If must_fit is set and a push exceeds the queue's
+ * capacity, returns JOBQ_EFULL without setting the last error, so that the caller rolls back. */
 static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
 {
     int rc = jobq__sqlite_push_all(store, commit->pushes, commit->push_count, commit->now_ms);
@@ -191,13 +198,13 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
     }
     rc = rc ? rc : jobq__sqlite_update_journal(store, queue, commit);
     for (size_t i = 0; i < commit->move_count && rc == 0; i++)
-        rc = jobq__sqlite_move(store, queue, &commit->moves[i]);
+        rc = jobq__sqlite_move_to_lane(store, queue, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
         rc = jobq__sqlite_admit(store, queue, &commit->admissions[i], commit->now_ms);
     return rc;
 }
 
-/* Stores and reports the status. */
+/* Releases the claim, stores when the coordinator must run again, and sets commit->status. */
 static int release_claim(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
 {
     queue_state after = {0};
@@ -210,10 +217,14 @@ static int release_claim(sqlite_store *store, int64_t queue, jobq_kv_commit *com
     return rc;
 }
 
-static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
+/* Applies the commit, unless the data on which it is based may have changed: another process has
+ * taken the claim, or the optional key `expected` has another value. (An application's transaction
+ * can write that key without the claim.) Both cases set commit->result to
+ * JOBQ_COMMIT_CLAIM_LOST. */
+static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
 {
     queue_state queue;
-    int64_t has_changed = 0;
+    int64_t expected_key_changed = 0;
     int rc;
 
     commit->now_ms = jobq__sqlite_clock_ms(store);
@@ -222,16 +233,16 @@ static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
         rc = jobq__sqlite_select_integer(
             store, SQL_KEY_HAS_CHANGED,
             ARGS(INTEGER(queue.id), BLOB(commit->expected.key), BLOB(commit->expected.value)),
-            &has_changed);
+            &expected_key_changed);
     if (rc < 0)
         return rc;
-    if (has_changed || (commit->claim && commit->claim != queue.claim)) {
+    if (expected_key_changed || (commit->claim && commit->claim != queue.claim)) {
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
         return 0;
     }
 
     if (commit->admission_count > 0)
-        rc = promote_successors(store, commit->now_ms);
+        rc = end_elapsed_delays(store, commit->now_ms);
     if (rc == 0)
         rc = apply_changes(store, queue.id, commit);
     if (rc == 0 && commit->claim)
@@ -244,7 +255,9 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
     const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
                                 commit->message_count + commit->push_count + commit->move_count +
                                 commit->admission_count;
-    /* A nearly full disk rejects new work, but must let the stored work advance. */
+    /* A nearly full disk rejects new work, but must let the stored work advance. A commit with a
+     * claim advances stored work, unless must_fit marks its jobs as new. Other commits say so with
+     * helps_to_drain. */
     const bool adds_work = (!commit->claim || commit->must_fit) && !commit->helps_to_drain;
     int rc = jobq__sqlite_enter(store);
 
@@ -252,10 +265,10 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
         return rc;
     commit->result = 0;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
-    rc = rc ? rc : check_and_commit(store, commit);
+    rc = rc ? rc : apply_unless_claim_lost(store, commit);
     if (rc == 0 && adds_work)
-        rc = jobq__sqlite_check_room(store);
-    rc = jobq__sqlite_finish(store, rc);
+        rc = jobq__sqlite_require_disk_space(store);
+    rc = jobq__sqlite_end_transaction(store, rc);
     /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */
     return jobq__sqlite_leave(store, commit->result == JOBQ_EFULL ? 0 : rc);
 }

@@ -2,9 +2,10 @@
  *
  * Supports pauses and limits that apply only to some jobs of a queue, such as those with one tag.
  *
- * Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group to which the
- * same pauses and limits apply, so that they do not hold up the group's other jobs. The code that
- * applies limits (doc/internals/coordination.md) sorts jobs into lanes with two operations:
+ * Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group (such as a
+ * customer) to which the same pauses and limits apply, so that they do not hold up the group's
+ * other jobs. The code that applies limits (doc/internals/coordination.md) sorts jobs into lanes
+ * with two operations:
  *
  * - A peek reads the first jobs of some lanes without taking a lock. It can instead read admitted
  *   jobs, which have passed their limits and are ready.
@@ -14,6 +15,8 @@
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Runs one query for each range, which is a request for the first jobs of one lane. A range without
+ * a lane asks for the admitted jobs below a priority. */
 static int peek_ranges(sqlite_store *store, jobq_peek *peek)
 {
     int64_t queue;
@@ -41,7 +44,9 @@ int jobq__sqlite_peek(void *store, jobq_peek *peek)
     return jobq__sqlite_leave_transaction(store, rc ? rc : peek_ranges(store, peek));
 }
 
-int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move)
+/* Makes a peeked job a blocked job of move->lane. Returns 0 also if it skips a changed job. With
+ * goes_first, the job is placed ahead of the others in that lane. */
+int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move)
 {
     const jobq_peeked_job *job = move->job;
     const jobq_param seq = INTEGER(job->sequence);
@@ -60,6 +65,7 @@ int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move)
                               ARGS(seq));
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
+    /* The job waits again, so it must stop counting against its limits. */
     if (was_ready)
         rc = jobq__sqlite_revoke_admission(store, job->sequence);
     if (rc == 0)

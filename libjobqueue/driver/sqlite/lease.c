@@ -4,6 +4,9 @@
  * expires, maintenance rescues the worker's jobs, that is, makes them ready again. Leases use the
  * boot clock, which never jumps and includes time spent suspended. A record from an earlier boot
  * counts as expired.
+ *
+ * A worker's `id` is its public name, and `key` is the primary key of its record, or 0 if it has
+ * none. `rescued` means that it has lost jobs since its last heartbeat.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -30,6 +33,8 @@ static int insert_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
     return rc;
 }
 
+/* Gives the worker a valid lease before it reserves jobs, by creating its record or restarting its
+ * expired lease. `rescued` stays set, so that the next heartbeat reports the loss. */
 int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
                                sqlite_worker *worker)
 {
@@ -43,8 +48,9 @@ int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease
         ARGS(BOOT_AND_UPTIME(store), INTEGER(worker->key), INTEGER(lease_ms)));
 }
 
-/* A worker whose jobs were rescued may no longer own the listed jobs. Leaving running_stored false
- * tells it not to start them. */
+/* Stores the list of running jobs that a worker sends with a fetch (`exchange`). They count as
+ * crashed if its lease expires. A worker whose jobs were rescued may no longer own them, so its
+ * list is refused. running_stored is then false, which tells it not to start them. */
 int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                jobq_exchange *exchange)
 {
@@ -55,7 +61,10 @@ int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                 ARGS(INTEGER(worker->key), BLOB(jobq__running_bytes(exchange))));
 }
 
-static int renew(sqlite_store *store, jobq_renewal *renewal, sqlite_worker *worker)
+/* Renews the lease, and stores the worker's description if the heartbeat has one (`host` is set).
+ * *worker receives the state before the renewal. The reply includes the control version, a counter
+ * by which the worker notices pauses, restarts and cancel requests. */
+static int store_heartbeat(sqlite_store *store, jobq_renewal *renewal, sqlite_worker *worker)
 {
     const jobq_slice running = {renewal->running_count ? renewal->running : NULL,
                                 renewal->running_count * sizeof(*renewal->running)};
@@ -79,6 +88,8 @@ static int renew(sqlite_store *store, jobq_renewal *renewal, sqlite_worker *work
     return rc ? rc : jobq__sqlite_control_version(store, &renewal->control_version);
 }
 
+/* Handles a heartbeat. Returns JOBQ_ELEASE if jobs were rescued since the previous one. The lease
+ * is renewed even then. */
 int jobq__sqlite_renew(void *store, jobq_renewal *renewal)
 {
     sqlite_worker worker;
@@ -86,7 +97,7 @@ int jobq__sqlite_renew(void *store, jobq_renewal *renewal)
 
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_leave_transaction(store, renew(store, renewal, &worker));
+    rc = jobq__sqlite_leave_transaction(store, store_heartbeat(store, renewal, &worker));
     renewal->now_ms = jobq__sqlite_clock_ms(store);
     return rc == 0 && worker.rescued ? jobq__error_lease_expired("sqlite", renewal->worker) : rc;
 }

@@ -5,14 +5,18 @@
  * Listings use keyset pagination: the cursor holds the sort key of the previous page's last job.
  * All listing queries (sql/queries/list.sql) take the same parameters and use those that they need.
  * The functions jobq__sql_*, which the SQL drivers share, convert the rows to job records.
+ * BOOT_AND_UPTIME gives a query the clock by which it decides whether a reserved job's lease has
+ * expired.
  */
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Adds the job to `out`, or returns JOBQ_ENOTFOUND. A NULL `queue` searches all queues. With
+ * `omits_large`, a large payload or result is left out. */
 int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
                       jobq_batch *out)
 {
-    const bool keys_only = false;
+    const bool keys_only = false; /* true would omit the payload, error and history */
     sqlite_rows rows;
     int rc = jobq__sqlite_enter(store);
 
@@ -41,8 +45,11 @@ static const char *list_query(const jobq_list_params *params)
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;
 }
 
+/* Adds one page of jobs to params->out. A queue that does not exist (id 0) has an empty page. */
 static int list_jobs(sqlite_store *store, jobq_list_params *params)
 {
+    /* The decoded cursor: a job's priority (rank), time and primary key (seq). Jobs that wait for a
+     * limit are sorted by their stored group name (lane) first. */
     jobq__sql_sort_key after;
     sqlite_rows rows;
     int64_t queue = 0;

@@ -19,7 +19,8 @@ enum {
     CLEANUP_ROWS = 500
 };
 
-/* A due job that has a group must still pass the limits of that group before it is ready. */
+/* Makes the due jobs that have a group (such as a customer) blocked instead of ready, because they
+ * must first pass the concurrency and rate limits of that group. */
 static int block_due_jobs_with_group(sqlite_store *store, sqlite_args args)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
@@ -35,6 +36,8 @@ static int block_due_jobs_with_group(sqlite_store *store, sqlite_args args)
     return jobq__sqlite_end_query(&rows, rc);
 }
 
+/* Ends the delay of up to params->limit due jobs, and sets params->handled to their number. All
+ * three statements select the same rows of jobqueue_delayed, which only the last one deletes. */
 int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
 {
     const sqlite_args args = ARGS(INTEGER(params->now_ms), INTEGER((int64_t)params->limit));
@@ -66,13 +69,14 @@ static int purge_expired_jobs(sqlite_store *store, jobq_maintenance *params)
 /* ---- expired workers ------------------------------------------------------------------------- */
 
 typedef struct {
-    int64_t key;
+    int64_t key;               /* the primary key of its record */
     jobq_lease_token *running; /* the jobs that it had started */
     size_t running_count;
     jobq__buf crash_entry; /* history entry for a rescue that counts as a crash; empty = none */
 } expired_worker;
 
-/* Replaces *worker with the expired worker that follows it. Returns 1, or 0 if there is none. */
+/* Iterates over the expired workers: overwrites *worker, which is initially zero, with the next
+ * one. Returns 1, 0 if there is none, or an error. */
 static int next_expired_worker(sqlite_store *store, const jobq_maintenance *params,
                                expired_worker *worker)
 {
@@ -115,7 +119,8 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* Counts a crash if the job was running, and otherwise a stall, which uses up no attempt. However,
+/* Ends a job's reservation and makes it ready again. If the job was running, that counts as a
+ * crash. If it was only prefetched, it counts as a stall, which uses up no attempt. However,
  * stalls_per_crash consecutive stalls count as one crash. */
 static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq, bool running,
                       jobq_slice crash_entry)
@@ -192,8 +197,9 @@ static int find_ownerless_job(sqlite_store *store, int64_t *seq_out)
     return jobq__sqlite_select(store, SQL_FIRST_OWNERLESS_RESERVATION, NO_ARGS, seq_out, 1);
 }
 
-/* Returns 1 if clean_up has work to do. Takes no lock, and checks once per interval. */
-static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
+/* Returns 1 if clean_up has work to do, 0 if not, or an error. It queries the database, without a
+ * lock, at most once per CLEANUP_INTERVAL_US, and returns 0 in between. */
+static int poll_for_cleanup(sqlite_store *store, int64_t now_ms)
 {
     const int64_t now_us = jobq__clock_mono_us();
     int64_t seq;
@@ -206,6 +212,7 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
     return found ? found : find_ownerless_job(store, &seq);
 }
 
+/* Examines up to CLEANUP_ROWS queues and deletes the unused ones. Then rescues ownerless jobs. */
 static int clean_up(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = params->now_ms;
@@ -218,7 +225,7 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
         return rc;
     params->more = sqlite3_changes(store->db) == CLEANUP_ROWS;
     if (params->more)
-        store->cleanup_checked_us = 0;
+        store->cleanup_checked_us = 0; /* the next call continues at once */
     rc = jobq__sqlite_execute(store, SQL_DELETE_UNUSED_QUEUES, NO_ARGS);
     while (rc == 0 && params->allow_rescue && params->handled < params->limit) {
         const int found = find_ownerless_job(store, &seq);
@@ -232,6 +239,8 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
 
 /* ---- scheduling and running maintenance ------------------------------------------------------ */
 
+/* Sets *due_out to the earliest time at which a delay, a retention or optionally a lease ends, or
+ * to 0 if there is none. The lease of the worker with the key `except_worker` is ignored. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out)
 {
@@ -249,8 +258,9 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
     return 0;
 }
 
-/* Sets when maintenance has work next. Expired leases do not count while rescues are suspended
- * after a long wait for the write lock (slow_lock.c). */
+/* Sets when maintenance has work next. After a long wait for the write lock, rescues are briefly
+ * suspended so that healthy workers can renew their leases (slow_lock.c). The end of that
+ * suspension then counts instead of the leases. */
 static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_suspended_ms(store) : 0;
@@ -287,7 +297,7 @@ int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
     params->now_ms = jobq__sqlite_clock_ms(store);
     params->handled = 0;
     params->more = false;
-    cleanup = is_cleanup_due(store, params->now_ms);
+    cleanup = poll_for_cleanup(store, params->now_ms);
     rc = cleanup < 0 ? cleanup : set_next_due(store, params);
     has_due_work = rc == 0 && params->next_due_ms != 0 && params->next_due_ms <= params->now_ms;
     if (rc < 0 || (!cleanup && !has_due_work))

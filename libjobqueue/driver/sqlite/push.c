@@ -4,10 +4,14 @@
  * distinguish a duplicate id from a key conflict run only after an insert fails.
  *
  * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed or
- * jobqueue_blocked. A failure-hook job runs the application's `failed` callback for a dead job.
+ * jobqueue_blocked. A job is blocked if it has a group (such as a customer), until the limits of
+ * that group let it run.
  *
  * Consecutive jobs of a bulk push get consecutive primary keys (`seq`). Their index entries are
  * collected as a range and inserted by one statement.
+ *
+ * Functions return an error only if the database fails. The outcome for each job, such as a
+ * duplicate or a full queue, is stored in its `result`.
  */
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -16,9 +20,11 @@
 
 typedef enum { ID_UNUSED, ID_IN_USE, ID_FREED } id_status;
 
-/* Finds out whether a job has this id. Deletes that job if its retention has ended, so that reuse
- * of the id does not depend on maintenance. */
-static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms, id_status *status_out)
+/* Deletes the job that has this id if its retention has ended, so that reuse of the id does not
+ * depend on maintenance. *status_out says whether the id was unused, is in use or has been
+ * freed. */
+static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms,
+                              id_status *status_out)
 {
     enum { SEQ, IS_EXPIRED, COLUMNS };
     int64_t job[COLUMNS];
@@ -34,6 +40,8 @@ static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms, id_statu
     return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
 }
 
+/* Reports a conflict in `item`, with the id of the job that holds its unique key. If there is no
+ * such job, the insert has violated some other index, which is an error. */
 static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
 {
     sqlite_rows rows =
@@ -54,7 +62,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
                             int64_t now_ms, bool *can_retry_out)
 {
     id_status status;
-    const int rc = check_id(store, item->id, now_ms, &status);
+    const int rc = free_id_if_expired(store, item->id, now_ms, &status);
 
     if (rc < 0 || status != ID_UNUSED) {
         item->result = JOBQ_EEXISTS;
@@ -75,6 +83,7 @@ typedef struct {
     bool delayed, has_group;
 } entry_range;
 
+/* Inserts the pending index entries, and empties the range. */
 static int flush_entries(sqlite_store *store, entry_range *pending)
 {
     const entry_range range = *pending;
@@ -85,7 +94,7 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
     if (range.first_seq == range.last_seq)
         sql = range.delayed ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_READY_ENTRY;
     pending->first_seq = 0;
-    /* Jobs that have a group are blocked until the limits of that group let them run. */
+    /* Blocked jobs must not overtake their group, even if the system clock was set back. */
     if (range.has_group && !range.delayed) {
         const int rc = jobq__sqlite_keep_group_order(store, range.first_seq, range.last_seq);
 
@@ -120,7 +129,8 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
 }
 
 /* Adds the job that was just inserted to the pending range, or deletes it if the queue is full. The
- * capacity check counts index entries, so pending entries are flushed first. */
+ * capacity check counts index entries, so pending entries are flushed first, unless the queue is
+ * known to have no capacity limit. */
 static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                               int64_t now_ms, entry_range *pending)
 {
@@ -144,6 +154,8 @@ static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queu
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
+/* Inserts the job's row, without an index entry. Returns 1, 0 if its id or unique key is in use, or
+ * an error. `key_state` says whether the job holds its unique key or waits for it. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state)
 {
@@ -189,6 +201,8 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
     return rc < 0 ? rc : resolve_conflict(store, item, queue, due_ms, now_ms, can_retry_out);
 }
 
+/* Pushes one job. If an expired job had its id, the first attempt deletes that job and a second
+ * attempt follows. */
 static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_range *pending)
 {
     bool can_retry = false;
@@ -212,6 +226,8 @@ int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, i
     return rc ? rc : flush_entries(store, &pending);
 }
 
+/* Pushes the internal job that runs the application's `failed` callback for a dead job. Does
+ * nothing if `hook` is NULL. */
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms)
 {
     jobq_push item;
@@ -232,6 +248,6 @@ int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
     now_ms = jobq__sqlite_clock_ms(store);
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ true);
     rc = rc ? rc : jobq__sqlite_push_all(store, items, count, now_ms);
-    rc = rc ? rc : jobq__sqlite_check_room(store);
+    rc = rc ? rc : jobq__sqlite_require_disk_space(store);
     return jobq__sqlite_leave_transaction(store, rc);
 }

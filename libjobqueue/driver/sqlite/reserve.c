@@ -4,8 +4,9 @@
  * jobqueue_rescued for jobs recovered from workers whose lease expired. It always takes a prefix of
  * each table, so one INSERT and one DELETE move that table's entries to jobqueue_reserved.
  *
- * This runs in the worker's main transaction, the exchange (exchange.c). Rescued jobs have their
- * own table because a worker limits how many of them it takes at once.
+ * This runs in the worker's main transaction, the exchange (exchange.c). The worker asks for at
+ * most `want` jobs and `want_bytes` of payload (no byte limit if 0). Rescued jobs have their own
+ * table because a worker limits how many of them it takes at once.
  */
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -23,9 +24,9 @@ enum {
     COLUMN_UNIQUE_KEY,
     COLUMN_CANCEL,
     COLUMN_COUNTERS,
-    COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
-    COLUMN_JOURNALED,
-    COLUMN_TRACKED,
+    COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS, /* it has passed a limit */
+    COLUMN_JOURNALED, /* the job's end must be reported to its batch or chain */
+    COLUMN_TRACKED,   /* its result is kept */
     COLUMN_DEDUP_MS,
     COLUMN_HAS_ATTACHMENTS,
     COLUMN_GROUP,
@@ -42,15 +43,17 @@ typedef struct {
     jobq__sql_sort_key last; /* of the last job taken */
 } index_scan;
 
+/* The progress of one call, across all of its queues. */
 typedef struct {
     sqlite_store *store;
     const jobq_exchange *exchange;
     sqlite_worker *worker; /* its record is created or renewed only if a job is reserved */
     int64_t nonce;         /* random; the worker must present it to acknowledge these jobs */
     size_t count, bytes, rescued_count; /* reserved so far */
-} reservation;
+} fetch_state;
 
-static bool wants_more(const reservation *state)
+/* The first job is always taken, whatever its size. */
+static bool wants_more(const fetch_state *state)
 {
     const jobq_exchange *exchange = state->exchange;
 
@@ -89,7 +92,7 @@ static bool sorts_before(const index_scan *a, const index_scan *b)
 }
 
 /* Limits a corrupt counter, so that arithmetic on it cannot overflow. */
-static int64_t read_counter(const jobq__sql_rows *rows, int column)
+static int64_t read_clamped_counter(const jobq__sql_rows *rows, int column)
 {
     const int64_t value = sqlite3_column_int64(((const sqlite_rows *)rows)->stmt, column);
 
@@ -97,10 +100,11 @@ static int64_t read_counter(const jobq__sql_rows *rows, int column)
 }
 
 /* Adds the scan's current job to the worker's output, and advances the scan. */
-static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
+static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue)
 {
     sqlite3_stmt *stmt = scan->rows.stmt;
-    const sqlite_rows counters = {.base.integer = read_counter, .stmt = stmt};
+    /* Presents the current row to jobq__sql_read_counters, with each value clamped. */
+    const sqlite_rows clamped_row = {.base.integer = read_clamped_counter, .stmt = stmt};
     jobq_batch *out = state->exchange->out;
     jobq_record *job = jobq_batch_add(out);
 
@@ -126,10 +130,11 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->journaled = sqlite3_column_int(stmt, COLUMN_JOURNALED);
     job->tracked = sqlite3_column_int(stmt, COLUMN_TRACKED);
     job->dedup_ms = sqlite3_column_int64(stmt, COLUMN_DEDUP_MS);
-    jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
+    jobq__sql_read_counters(&clamped_row.base, COLUMN_COUNTERS, job);
+    /* The fence is a delivery count that is never reset. The worker needs to know about attachments
+     * (stored data such as intermediate results) only if the job has been delivered before. */
     job->has_attachments = job->fence > 0 && sqlite3_column_int(stmt, COLUMN_HAS_ATTACHMENTS);
-    /* The stored delivery count and fence (a delivery number that is never reset) are incremented
-     * only when the reservation ends. */
+    /* Add this delivery. The stored values are incremented only when the reservation ends. */
     job->counters.deliveries++;
     job->fence++;
     job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
@@ -142,7 +147,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
 }
 
 /* Moves the entries that were taken from the scan's table to jobqueue_reserved. */
-static int move_entries(reservation *state, const index_scan *scan, int64_t queue)
+static int move_entries(fetch_state *state, const index_scan *scan, int64_t queue)
 {
     sqlite_store *store = state->store;
     sqlite_args args;
@@ -166,7 +171,7 @@ static int move_entries(reservation *state, const index_scan *scan, int64_t queu
         store, scan->is_rescued ? SQL_DELETE_RESCUED_PREFIX : SQL_DELETE_READY_PREFIX, args);
 }
 
-static int reserve_from_queue(reservation *state, jobq_slice name)
+static int reserve_from_queue(fetch_state *state, jobq_slice name)
 {
     const size_t limit = state->exchange->want - state->count;
     const size_t rescued_limit = state->exchange->want_rescued - state->rescued_count;
@@ -195,7 +200,7 @@ static int reserve_from_queue(reservation *state, jobq_slice name)
 
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker)
 {
-    reservation state = {.store = store,
+    fetch_state state = {.store = store,
                          .exchange = exchange,
                          .worker = worker,
                          .nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */)};
@@ -203,9 +208,11 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
         rc = reserve_from_queue(&state, exchange->queues[i]);
-    return rc ? rc : jobq__sqlite_report_status(store, exchange, state.count);
+    return rc ? rc : jobq__sqlite_read_queue_statuses(store, exchange, state.count);
 }
 
+/* Repairs the two tables in a transaction of its own, by deleting the entries that are duplicates
+ * or match no waiting job. Called after such an entry has made a reservation fail. */
 int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *queues, size_t count)
 {
     int rc = jobq__sqlite_begin(store);
@@ -219,5 +226,5 @@ int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *que
         rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_RESCUED, ARGS(INTEGER(queue)));
         rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_READY, ARGS(INTEGER(queue)));
     }
-    return jobq__sqlite_finish(store, rc);
+    return jobq__sqlite_end_transaction(store, rc);
 }

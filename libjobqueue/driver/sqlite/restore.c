@@ -11,10 +11,10 @@
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* A trigger counts each newly blocked job in the journal, as an "arrival". The restored data
- * accounts for this job already, so its arrival is deleted again. */
-static int add_blocked_entry(sqlite_store *store, int64_t queue, int64_t seq,
-                             const jobq_record *job)
+/* Adds a job to the table of jobs that wait for a limit. A trigger counts each insert into that
+ * table in the journal, as an "arrival". The other store has counted this job already, so the new
+ * arrival is deleted again. */
+static int add_to_blocked(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
 {
     const jobq_journal_entry arrival = {.group = job->group, .count = 1};
     const jobq_kv_commit deletion = {.arrivals = &arrival, .arrival_count = 1};
@@ -25,8 +25,10 @@ static int add_blocked_entry(sqlite_store *store, int64_t queue, int64_t seq,
 }
 
 /* Adds the job to the table of its state. Done and dead jobs have no such table, and neither has a
- * successor, which waits for another job's unique key. */
-static int add_index_entry(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
+ * successor, which waits for another job's unique key. Ready jobs that were rescued from a dead
+ * worker have their own table. */
+static int add_to_state_table(sqlite_store *store, int64_t queue, int64_t seq,
+                              const jobq_record *job)
 {
     if (job->state == JOBQ_READY)
         return jobq__sqlite_add_index_entry(store, seq,
@@ -34,10 +36,12 @@ static int add_index_entry(sqlite_store *store, int64_t queue, int64_t seq, cons
     if (job->state == JOBQ_DELAYED && job->unique_role != JOBQ_UNIQUE_SUCCESSOR)
         return jobq__sqlite_add_index_entry(store, seq, ENTRY_DELAYED);
     if (job->state == JOBQ_BLOCKED)
-        return add_blocked_entry(store, queue, seq, job);
+        return add_to_blocked(store, queue, seq, job);
     return 0;
 }
 
+/* Inserts a job's row, its details (error, result and history) and its attachments (stored
+ * key-value pairs), and adds it to the table of its state. */
 static int restore_job(sqlite_store *store, int64_t queue, const jobq_record *job)
 {
     /* The parameters that all SQL drivers share are followed by two of this driver. */
@@ -60,10 +64,11 @@ static int restore_job(sqlite_store *store, int64_t queue, const jobq_record *jo
         rc = jobq__sqlite_execute(store, SQL_PUT_ATTACHMENT,
                                   ARGS(values[QUEUE], seq, BLOB(job->attachments[i].key),
                                        BLOB(job->attachments[i].value)));
-    return rc ? rc : add_index_entry(store, queue, seq.integer, job);
+    return rc ? rc : add_to_state_table(store, queue, seq.integer, job);
 }
 
-static int restore_entry(sqlite_store *store, int64_t queue, const jobq_journal_entry *entry)
+static int restore_journal_entry(sqlite_store *store, int64_t queue,
+                                 const jobq_journal_entry *entry)
 {
     enum { QUEUE = JOBQ__SQL_ENTRY_VALUES, COUNT };
     const char *sql = entry->kind == JOBQ_JOURNAL_ARRIVAL ? SQL_RESTORE_ARRIVAL : SQL_RESTORE_ENTRY;
@@ -84,6 +89,6 @@ int jobq__sqlite_restore(void *store, const jobq_restore *params)
     for (size_t i = 0; i < params->job_count && rc == 0; i++)
         rc = restore_job(store, queue, &params->jobs[i]);
     for (size_t i = 0; i < params->entry_count && rc == 0; i++)
-        rc = restore_entry(store, queue, &params->entries[i]);
-    return jobq__sqlite_leave_transaction(store, rc ? rc : jobq__sqlite_check_room(store));
+        rc = restore_journal_entry(store, queue, &params->entries[i]);
+    return jobq__sqlite_leave_transaction(store, rc ? rc : jobq__sqlite_require_disk_space(store));
 }

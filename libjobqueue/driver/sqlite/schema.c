@@ -2,6 +2,9 @@
  *
  * Creates and migrates the schema. The versions are stored in the view jobqueue_schema_version,
  * because PRAGMA user_version belongs to the application when it shares the file.
+ *
+ * This file also lists the statements for use in an application's transaction, which include the
+ * schema, and removes harmful planner statistics.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -32,7 +35,9 @@ static int query_integer(sqlite_store *store, const char *sql)
     return (int)strtol(value, NULL, 10);
 }
 
-static int read_schema(sqlite_store *store, jobq__schema *schema)
+/* Reads the schema's version, and the oldest version whose libraries can use it. Both are 0 if
+ * there are no tables. Returns 0 or an error. */
+static int read_versions(sqlite_store *store, jobq__schema *schema)
 {
     const int has_tables = query_integer(store, SQL_HAS_TABLES);
 
@@ -46,10 +51,11 @@ static int read_schema(sqlite_store *store, jobq__schema *schema)
     return schema->compatible_version < 0 ? (int)schema->compatible_version : 0;
 }
 
-/* Returns the result of jobq__schema_classify. */
-static int read_state(sqlite_store *store, jobq__schema *schema)
+/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER (but usable) or an
+ * error. */
+static int read_and_classify(sqlite_store *store, jobq__schema *schema)
 {
-    const int rc = read_schema(store, schema);
+    const int rc = read_versions(store, schema);
 
     return rc ? rc : jobq__schema_classify(*schema, "sqlite", store->path);
 }
@@ -67,7 +73,7 @@ static int run_migrations(sqlite3 *db, int from_version)
 int jobq__sqlite_migrate(sqlite_store *store)
 {
     jobq__schema schema;
-    int rc, state = read_state(store, &schema);
+    int rc, state = read_and_classify(store, &schema);
 
     if (state != JOBQ__SCHEMA_OUTDATED)
         return state < 0 ? state : 0;
@@ -75,28 +81,30 @@ int jobq__sqlite_migrate(sqlite_store *store)
     if (rc < 0)
         return rc;
 
-    state = read_state(store, &schema); /* another process may have migrated in the meantime */
+    state =
+        read_and_classify(store, &schema); /* another process may have migrated in the meantime */
     if (state < 0)
         rc = state;
     else if (state == JOBQ__SCHEMA_OUTDATED &&
              run_migrations(store->db, (int)schema.version) != SQLITE_OK)
         rc = jobq__sqlite_error(store, "creating the schema");
-    return jobq__sqlite_finish(store, rc);
+    return jobq__sqlite_end_transaction(store, rc);
 }
 
 int jobq__sqlite_check_schema(sqlite_store *store)
 {
     jobq__schema schema;
-    int rc = read_schema(store, &schema);
+    int rc = read_versions(store, &schema);
 
     rc = rc ? rc : jobq__schema_require(schema, "sqlite", store->path);
     return rc < 0 ? rc : 0;
 }
 
+/* Returns 1 if the schema is current, 0 after adding a finding to the report, or an error. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report)
 {
     jobq__schema schema;
-    const int rc = read_schema(store, &schema);
+    const int rc = read_versions(store, &schema);
 
     return rc ? rc : jobq__schema_diagnose(schema, "sqlite", report);
 }
@@ -123,7 +131,8 @@ static size_t statement_length(const char *sql)
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
 /* The statements that the library runs on the application's own connection, to push jobs in its
- * transaction. They include the schema, because that transaction blocks every other writer. */
+ * transaction. That transaction blocks our own connection, so missing tables must be created in it
+ * too. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .key_get_latest = SQL_TX_KEY_GET,
@@ -154,12 +163,14 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
     const int64_t now_us = jobq__clock_mono_us(), deadline_us = store->deadline_us;
     int cookie, code = SQLITE_OK;
 
+    /* The cookie is SQLite's counter of schema changes. Our copy is 0 on a new connection. */
     if (store->schema_cookie && now_us < store->next_statistics_check_us)
         return;
 
     store->next_statistics_check_us = now_us + STATISTICS_INTERVAL_US;
     cookie = query_integer(store, SQL_GET_SCHEMA_COOKIE);
     if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0) {
+        /* Wait only briefly for the write lock, so that the caller's operation is not held up. */
         store->deadline_us = now_us + STATISTICS_LOCK_TIMEOUT_US;
         if (query_integer(store, SQL_COUNT_STATISTICS) > 0)
             code = sqlite3_exec(store->db, SQL_DELETE_STATISTICS, NULL, NULL, NULL);
@@ -167,5 +178,6 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
         sqlite3_exec(store->db, SQL_RELOAD_SCHEMA, NULL, NULL, NULL);
         jobq__sqlite_finalize_statements(store);
     }
+    /* After a failure, -1 differs from the real cookie, so the next check tries again. */
     store->schema_cookie = code == SQLITE_OK ? cookie : -1;
 }

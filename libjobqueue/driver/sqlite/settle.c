@@ -8,11 +8,15 @@
  * if that succeeds. A worker that has lost its lease therefore changes nothing. The token consists
  * of the job's primary key (seq) and a random number (nonce).
  *
- * A job that has passed a limit holds an admission, its share of that limit. Returning the
- * admission writes a journal entry, so that the next job can run (journal.c).
+ * Concurrency and rate limits count jobs by group, such as a customer. A job that has passed its
+ * limits holds an admission, its share of them. jobq__sqlite_journal_change clears the admission's
+ * flags, except for `kept_flags`, and logs that in the queue's journal, so that the next job can
+ * run.
  */
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
+
+enum { ALL_ADMISSION_FLAGS = UINT8_MAX };
 
 #define COUNTER_ARGS(counters)                                                               \
     INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases), \
@@ -20,16 +24,17 @@
         INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
         INTEGER((counters).suspensions)
 
-static int store_detail(sqlite_store *store, const char *sql, int64_t seq, jobq_slice value)
+static int store_if_present(sqlite_store *store, const char *sql, int64_t seq, jobq_slice value)
 {
     return value.p ? jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq), BLOB(value))) : 0;
 }
 
-static int store_details(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
+static int store_error_result_and_history(sqlite_store *store, const jobq_settlement *settlement,
+                                          int64_t seq)
 {
-    int rc = store_detail(store, SQL_SET_ERROR, seq, settlement->error);
+    int rc = store_if_present(store, SQL_SET_ERROR, seq, settlement->error);
 
-    rc = rc ? rc : store_detail(store, SQL_SET_RESULT, seq, settlement->stored_result);
+    rc = rc ? rc : store_if_present(store, SQL_SET_RESULT, seq, settlement->stored_result);
     return rc ? rc : jobq__sqlite_add_history(store, seq, settlement->history);
 }
 
@@ -51,11 +56,12 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
                               ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
                                    INTEGER(now_ms + settlement->keep_ms)));
     if (rc == 0 && settlement->keep_tombstone)
-        rc = jobq__sqlite_execute_without_attachments(store, SQL_CLEAR_BODY, seq);
+        rc = jobq__sqlite_delete_attachments_and_execute(store, SQL_CLEAR_BODY, seq);
     return rc;
 }
 
-/* A framework can give a retry a new payload, priority and group. */
+/* Stores the new payload, priority and optional group that a framework has given a retry. The
+ * admission belongs to the old group, so it is returned first. */
 static int replace_payload(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     const int rc = settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
@@ -68,7 +74,8 @@ static int replace_payload(sqlite_store *store, const jobq_settlement *settlemen
                                      STRING(settlement->group)));
 }
 
-/* In an ordered group, the job keeps its turn while it waits, so that no later job overtakes it. */
+/* Schedules the job's next attempt and returns its admission. If its group runs in strict order,
+ * the job keeps the flag ORDERED, so that no later job overtakes it while it waits. */
 static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                  int64_t now_ms)
 {
@@ -93,6 +100,8 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
     return jobq__sqlite_add_index_entry(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
 }
 
+/* Returns the job to its old position. If it had been rescued from a dead worker, that position is
+ * in the separate table of such jobs. */
 static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t rescued = false;
@@ -105,6 +114,8 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
     return jobq__sqlite_add_index_entry(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
 }
 
+/* Makes the job wait for the limits of its group, or of settlement->group if that is set. A job
+ * without any group has nothing to wait for and becomes ready. */
 static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t has_group = false;
@@ -153,15 +164,17 @@ static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int
     if (found <= 0)
         return found;
     if (settlement->op == JOBQ_OP_FREE_KEY)
-        return jobq__sqlite_release_key(store, seq);
+        return jobq__sqlite_release_unique_key(store, seq);
     if (settlement->op == JOBQ_OP_STARTED)
-        return jobq__sqlite_journal_change(
-            store, seq,
-            (sqlite_change){.kept_flags = UINT8_MAX, .added_flags = JOBQ_ADMISSION_STARTED});
-    rc = store_detail(store, SQL_SET_RESULT, seq, settlement->stored_result);
+        return jobq__sqlite_journal_change(store, seq,
+                                           (sqlite_change){.kept_flags = ALL_ADMISSION_FLAGS,
+                                                           .added_flags = JOBQ_ADMISSION_STARTED});
+    rc = store_if_present(store, SQL_SET_RESULT, seq, settlement->stored_result);
     return rc ? rc : jobq__sqlite_execute(store, SQL_SET_HAS_DETAIL, ARGS(INTEGER(seq)));
 }
 
+/* Applies one settlement. Sets settlement->result to 0, or to JOBQ_ELEASE if the worker no longer
+ * holds the job. Returns an error only if the database fails. */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
                         int64_t now_ms)
 {
@@ -180,8 +193,10 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     settlement->result = sqlite3_changes(store->db) == 1 ? 0 : JOBQ_ELEASE;
     if (settlement->result != 0)
         return 0;
+    /* A done job that is not kept is about to be deleted, so nothing is stored for it. */
     if (settlement->op != JOBQ_OP_DONE || settlement->keep_ms > 0)
-        rc = store_details(store, settlement, seq);
+        rc = store_error_result_and_history(store, settlement, seq);
+    /* The optional failure hook is the job that runs the application's `failed` callback. */
     rc = rc ? rc : jobq__sqlite_add_failure_hook(store, settlement->failure_hook, now_ms);
     if (rc < 0)
         return rc;
@@ -195,7 +210,7 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
         return requeue(store, settlement, seq);
     case JOBQ_OP_BLOCK:
         return block(store, settlement, seq);
-    default:
+    default: /* JOBQ_OP_DEAD */
         return mark_dead(store, settlement, seq, now_ms);
     }
 }

@@ -5,6 +5,9 @@
  * the lock afterwards would treat healthy workers as dead and make their jobs ready again (a
  * rescue). A connection that detects such a delay therefore extends the leases that were valid when
  * the delay began, long enough for their workers to renew them.
+ *
+ * transaction.c calls these functions. Times are monotonic, and a stored time of 0 means none.
+ * `requested_us` is when the caller began to wait for the lock.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -19,6 +22,8 @@ enum {
     SUSPEND_INTERVAL_US = 1000000
 };
 
+/* Gives each worker that may have missed a renewal in the last `locked_us` one more renewal
+ * interval. */
 static int extend_leases(sqlite_store *store, int64_t locked_us)
 {
     return jobq__sqlite_execute(
@@ -28,13 +33,15 @@ static int extend_leases(sqlite_store *store, int64_t locked_us)
 
 /* Records when the first failed attempt to get the lock began, so that the next successful
  * transaction measures its wait from that time. */
-void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us)
+void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us)
 {
     if (store->lock_requested_us == 0)
         store->lock_requested_us = requested_us;
 }
 
-int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us)
+/* Handles a delay that another connection caused: if the wait for the lock was long, extends the
+ * leases and suspends rescues. */
+int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us)
 {
     const int64_t now_us = jobq__clock_mono_us();
     const int64_t waited_us =
@@ -44,21 +51,26 @@ int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us)
     store->lock_requested_us = 0;
     if (waited_us < SLOW_LOCK_US)
         return 0;
-    if (store->suspended_at_us == 0 || now_us >= store->suspended_at_us + SUSPEND_INTERVAL_US)
-        store->suspended_at_us = now_us;
+    if (store->rescues_suspended_at_us == 0 ||
+        now_us >= store->rescues_suspended_at_us + SUSPEND_INTERVAL_US)
+        store->rescues_suspended_at_us = now_us;
     return extend_leases(store, waited_us);
 }
 
-int jobq__sqlite_check_lock_duration(sqlite_store *store)
+/* Handles a delay that this connection caused: if it has held the lock for long, extends the leases
+ * before it commits. */
+int jobq__sqlite_before_lock_release(sqlite_store *store)
 {
     const int64_t locked_us = jobq__clock_mono_us() - store->lock_acquired_us;
 
     return locked_us < SLOW_LOCK_US ? 0 : extend_leases(store, locked_us);
 }
 
+/* Returns how much longer rescues are suspended, rounded up, or 0 if they are not. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store)
 {
-    const int64_t remaining_us = store->suspended_at_us + SUSPEND_US - jobq__clock_mono_us();
+    const int64_t remaining_us =
+        store->rescues_suspended_at_us + SUSPEND_US - jobq__clock_mono_us();
 
-    return store->suspended_at_us && remaining_us > 0 ? remaining_us / 1000 + 1 : 0;
+    return store->rescues_suspended_at_us && remaining_us > 0 ? remaining_us / 1000 + 1 : 0;
 }

@@ -3,7 +3,8 @@
  * Keeps room on the disk for finishing and deleting jobs. SQLite needs free space for every write,
  * and even to open a database that has no -shm file. Two measures provide it:
  *
- * - The file DATABASE-reserve occupies space, and is deleted when the disk is nearly full.
+ * - The reserve, a file named DATABASE-reserve, occupies space, and is deleted when the disk is
+ *   nearly full.
  * - Calls that add work fail before they have used the last of the free space.
  */
 #include <fcntl.h>
@@ -44,6 +45,9 @@ static int64_t database_size(sqlite_store *store)
     return select_number(store, SQL_GET_PAGE_COUNT) * select_number(store, SQL_GET_PAGE_SIZE);
 }
 
+/* Deletes the reserve if the disk has less free space than the reserve occupies. Runs before each
+ * write transaction, and leaves the free space in store->free_bytes for
+ * jobq__sqlite_require_disk_space. */
 void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
 {
     store->free_bytes = jobq__sqlite_free_bytes(store);
@@ -54,9 +58,9 @@ void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
     store->free_bytes = jobq__sqlite_free_bytes(store);
 }
 
-/* The reserve should be twice as large as the database, but take at most a third of the free space.
- * The file is replaced rather than extended, because it may belong to another user. Its size is a
- * power of two, so that this happens rarely. */
+/* Creates or enlarges the reserve, ignoring errors. It should be twice as large as the database,
+ * but take at most a third of the free space. The file is replaced rather than extended, because it
+ * may belong to another user. Its size is a power of two, so that this happens rarely. */
 void jobq__sqlite_grow_reserve_file(sqlite_store *store)
 {
     const int64_t current = file_size(store->reserve_path);
@@ -78,17 +82,19 @@ void jobq__sqlite_grow_reserve_file(sqlite_store *store)
     close(fd);
 }
 
-/* Requires as much room as the database occupies, but at most MAX_MARGIN. Unused pages count as
- * room, because deleting jobs does not shrink the file. */
-int jobq__sqlite_check_room(sqlite_store *store)
+/* Fails if the current transaction, which adds work, would leave too little room. The room must be
+ * at least the size of the database or MAX_MARGIN, whichever is less. Unused pages count as room,
+ * because deleting jobs does not shrink the file. */
+int jobq__sqlite_require_disk_space(sqlite_store *store)
 {
     int64_t size, pending_growth, unused, room;
 
+    /* With plenty of free space, skip the queries below. */
     if (store->free_bytes >= 2 * (uint64_t)MAX_RESERVE)
         return 0;
 
     size = database_size(store);
-    pending_growth = size - file_size(store->path);
+    pending_growth = size - file_size(store->path); /* pages that are only in the WAL */
     unused = select_number(store, SQL_GET_UNUSED_PAGES) * select_number(store, SQL_GET_PAGE_SIZE);
     room = (int64_t)store->free_bytes - pending_growth + unused;
     if (room >= MAX_MARGIN || room >= size)

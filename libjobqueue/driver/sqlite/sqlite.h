@@ -12,9 +12,11 @@
  *   reserves new ones.
  * - To rescue a job is to make it ready again after its worker's lease has expired.
  * - The coordinator is the part of the library that applies limits, fires schedules and advances
- *   batches. Each of its runs, a round, reads the journal, which is a queue's log of job events.
- * - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
- * - Attachments are a job's key-value pairs, which hold its step results and signals.
+ *   batches. It reads the journal, which is a queue's log of job events.
+ * - A job that has a group (a name, such as a customer's, by which limits count jobs) is blocked
+ *   until the coordinator admits it, that is, lets it run.
+ * - Attachments are a job's key-value pairs, which hold intermediate results and messages that were
+ *   sent to it.
  * - The control version counts pauses, restarts and cancel requests, so that workers notice them.
  *
  * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
@@ -42,6 +44,7 @@ typedef struct {
     sqlite3_stmt *stmt;
 } sqlite_statement;
 
+/* A cached queue id. Names of more than 128 bytes are not cached. */
 typedef struct {
     int64_t id;
     size_t name_length;
@@ -49,11 +52,13 @@ typedef struct {
 } sqlite_queue;
 
 typedef struct sqlite_store {
-    struct sqlite_store *next, **link; /* list of open stores, for forks */
+    /* The list of open stores, for the fork handlers. `link` is the address of the pointer to this
+     * one. */
+    struct sqlite_store *next, **link;
     char *path, *wal_path, *shm_path, *reserve_path, *directory;
     bool migrate, full_sync; /* from the DSN */
     int64_t timeout_ms;
-    char boot_id[37];
+    char boot_id[37]; /* the UUID of the current boot; leases from earlier boots have expired */
 
     /* A `memory:` store has no files. Its data lasts as long as its connection. */
     bool in_memory;
@@ -64,15 +69,15 @@ typedef struct sqlite_store {
     ino_t inode;
     sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
     bool current_full_sync;                       /* the current value of PRAGMA synchronous */
-    int64_t checked_version; /* PRAGMA data_version when a wait last checked the queues */
+    int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 
-    /* Disk space (space.c). */
+    /* Disk space. The reserve is a file that is deleted to make room on a full disk (space.c). */
     uint64_t free_bytes;    /* when the current write transaction began */
     int wal_frames;         /* the length of the WAL after this connection's last commit */
     int reserve_checked_at; /* wal_frames when the size of the reserve was last checked */
 
     /* The current call. */
-    int busy;            /* atomic: a call is in progress */
+    int in_use;          /* atomic: a call is in progress */
     bool broken;         /* drop the connection when the call ends */
     bool disk_full;      /* checkpoint when the call ends */
     int64_t deadline_us; /* monotonic */
@@ -81,14 +86,14 @@ typedef struct sqlite_store {
      * deleted. */
     bool defer_checkpoint;   /* avoid a WAL checkpoint after the commit, to keep latency low */
     int64_t unlimited_queue; /* a queue that is known to have no capacity limit; 0 = none */
-    sqlite_queue queues[CACHED_QUEUES];
-    size_t queue_count;
+    sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
+    size_t queue_cache_insertions;
 
     /* Monotonic times; 0 = never. */
-    int64_t lock_requested_us;  /* when the first of several timed-out waits for the lock began */
-    int64_t lock_acquired_us;   /* when the current transaction got the write lock */
-    int64_t suspended_at_us;    /* when rescues were last suspended (slow_lock.c) */
-    int64_t cleanup_checked_us; /* when maintenance last checked for unused queues */
+    int64_t lock_requested_us; /* when the first of several timed-out waits for the lock began */
+    int64_t lock_acquired_us;  /* when the current transaction got the write lock */
+    int64_t rescues_suspended_at_us;  /* when rescues were last suspended (slow_lock.c) */
+    int64_t cleanup_checked_us;       /* when maintenance last checked for unused queues */
     int64_t next_statistics_check_us; /* when to check for planner statistics again */
     int schema_cookie; /* PRAGMA schema_version at the last such check; 0 = never, -1 = it failed */
 } sqlite_store;
@@ -120,12 +125,13 @@ typedef struct {
 } sqlite_file_system;
 /* Returns the file system of the database's directory, or NULL with errno set. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
-/* Returns the read and write bits of the group and of others, for those who can replace files in
- * the store's directory. Unless that is 0, sets the optional *group_out to the directory's. */
-mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out);
+/* Returns read and write permission for the group and for others, as far as they can replace files
+ * in the store's directory: 0060 for a directory with mode 0775. If the result is not 0, the
+ * optional *group_out is the directory's group. */
+mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out);
 /* Validates the file before it is opened, and creates it if `create` is set. */
-int jobq__sqlite_check_file(sqlite_store *store, bool create);
-int jobq__sqlite_record_inode(sqlite_store *store);
+int jobq__sqlite_prepare_file(sqlite_store *store, bool create);
+int jobq__sqlite_remember_inode(sqlite_store *store);
 /* Deletes the -wal and -shm files if their database was deleted, emptied or replaced. */
 void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store);
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store); /* UINT64_MAX if unknown */
@@ -142,7 +148,7 @@ void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store);
 /* Creates or enlarges the reserve file if the disk has room for it. Errors are ignored. */
 void jobq__sqlite_grow_reserve_file(sqlite_store *store);
 /* Called before the commit of a transaction that adds work. Fails if it leaves too little room. */
-int jobq__sqlite_check_room(sqlite_store *store);
+int jobq__sqlite_require_disk_space(sqlite_store *store);
 
 /* ---- error.c: each function sets the last error and returns its code ------------------------- */
 
@@ -214,17 +220,19 @@ int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tabl
 /* Begins a transaction that defers checkpoints. Without `sync`, the commit also skips the fsync. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
 /* Commits, or rolls back if `rc` is an error. Returns the final result. */
-int jobq__sqlite_finish(sqlite_store *store, int rc);
-/* For an operation that is one transaction: enter and begin, then finish and leave. */
+int jobq__sqlite_end_transaction(sqlite_store *store, int rc);
+/* For an operation that is one transaction: enter and begin, then end it and leave. */
 int jobq__sqlite_enter_transaction(sqlite_store *store);
 int jobq__sqlite_leave_transaction(sqlite_store *store, int rc);
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
 /* ---- slow_lock.c ----------------------------------------------------------------------------- */
 
-void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us);
-int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us); /* after BEGIN */
-int jobq__sqlite_check_lock_duration(sqlite_store *store);                   /* before COMMIT */
+/* Workers cannot renew their leases while the write lock is held. These three functions measure
+ * that time, and extend the leases if it was long. */
+void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us);
+int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us); /* after BEGIN */
+int jobq__sqlite_before_lock_release(sqlite_store *store);                    /* before COMMIT */
 /* Returns how much longer rescues are suspended, so that blocked workers can renew. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
 
@@ -237,7 +245,7 @@ void jobq__sqlite_discard_statistics(sqlite_store *store);
 /* Returns the result of jobq__schema_diagnose. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);
 
-/* ---- job.c: steps that several operations share ---------------------------------------------- */
+/* ---- job.c: helpers that several operations share -------------------------------------------- */
 
 /* Looks up a queue's id, inserting the queue if `create` is set. *id_out is 0 if not found. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out);
@@ -251,7 +259,7 @@ int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms);
 int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq); /* with its index entry */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
                              jobq_slice entry); /* may be absent */
-int jobq__sqlite_release_key(sqlite_store *store, int64_t seq);
+int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq);
 /* Deletes a job that has no index entry. `event` and `data` are as in sqlite_change. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event,
                             jobq_slice data);
@@ -259,10 +267,11 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
 
 /* ---- journal.c ------------------------------------------------------------------------------- */
 
-/* A change that the coordinator must know about. By default, the admission flags become 0. */
+/* A change to a job that the coordinator must know about. The job's admission flags say that it
+ * counts against limits. It loses all of them except `kept_flags`. */
 typedef struct {
     uint8_t kept_flags, added_flags; /* JOBQ_ADMISSION_*; added only to a job that has some */
-    jobq_job_event event;            /* ignored unless the job is journaled */
+    jobq_job_event event;            /* reported only for members of batches and chains */
     jobq_slice data;                 /* the result of JOBQ_JOB_EVENT_DONE */
     bool is_deletion; /* the job's row is about to be deleted and need not be updated */
 } sqlite_change;
@@ -272,14 +281,14 @@ int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change 
 /* Clears the job's admission flags. If it had any, tells the coordinator that the job no longer
  * counts against the limits of its group. */
 int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq);
-/* If the clock has stepped back, raises available_at of jobs that are about to be blocked, so that
- * they do not overtake the blocked jobs of their group. */
+/* If the system clock was set back, raises available_at of jobs that are about to be blocked, so
+ * that they do not overtake the blocked jobs of their group. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq);
 int jobq__sqlite_block(sqlite_store *store, int64_t seq); /* the job must have a group */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms);
 int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params);
-/* Deletes the commit's entries and arrivals, and appends its messages. */
+/* Deletes the journal entries that the coordinator has processed, and appends its new ones. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit);
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
@@ -293,9 +302,10 @@ int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, in
 /* push.c. Pushes jobs in the current transaction. */
 int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
 /* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
-int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
-/* lanes.c. Applies or skips a move in the current transaction. */
-int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move);
+int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
+/* lanes.c. Moves a job to another list of blocked jobs (a lane), unless it has changed since the
+ * coordinator read it. */
+int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move);
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
@@ -303,7 +313,7 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
 int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
 /* attachments.c. Runs `sql`, which changes the job `seq` unless it has attachments. If it has some,
  * deletes them and runs `sql` again. Other jobs thus need no additional statement. */
-int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sql, int64_t seq);
+int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq);
 /* capacity.c. Takes one unit of the queue's capacity. If the queue is full and `force` is not set,
  * returns JOBQ_EFULL without setting the last error. */
 int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force);
@@ -339,10 +349,10 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
  * in a transaction of its own. */
 int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *queues, size_t count);
 
-/* wait.c. Returns 1 if a queue has a ready job, or with `include_rounds` if it needs a round.
- * *due_out is the next due time; 0 = none. */
+/* wait.c. Returns 1 if a queue has a ready job, or with `include_coordinator` if the coordinator
+ * must run for it. *due_out is the next due time; 0 = none. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
-                      bool include_rounds, int64_t *due_out, int64_t *control_version_out);
+                      bool include_coordinator, int64_t *due_out, int64_t *control_version_out);
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 

@@ -6,6 +6,7 @@
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+/* Counts a queue's jobs by state. An unknown queue gets the id 0, which matches no job. */
 int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {
     int64_t queue_id;
@@ -24,8 +25,9 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return jobq__sqlite_leave(store, rc);
 }
 
-/* Counts one page of the unfinished jobs, so that a caller can count a long queue in short
- * calls. */
+/* Counts one page of the unfinished jobs, so that a caller can count a long queue in short calls.
+ * page->part selects the state. The fields time, seq, rank and lane are the sort key of the last
+ * job counted, which this call advances. */
 int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page)
 {
     static const char *const queries[JOBQ_BACKLOG_PARTS] = {
@@ -67,8 +69,8 @@ int jobq__sqlite_queues(void *store, jobq_batch *out)
     return list_queues(store, SQL_LIST_QUEUES, out);
 }
 
-/* Lists the queues with signals that were sent in an application's transaction, and that no worker
- * has delivered yet. */
+/* Lists the queues with signals (messages to a job) that were sent in an application's transaction,
+ * and that no worker has delivered yet. */
 int jobq__sqlite_deferred_queues(void *store, jobq_batch *out)
 {
     return list_queues(store, SQL_DEFERRED_QUEUES, out);

@@ -21,7 +21,8 @@ int jobq__sqlite_set_sync(sqlite_store *store, bool full)
     return 0;
 }
 
-/* SQLite may already have rolled back, for example after a full disk or an I/O error. */
+/* Rolls back without changing the last error. SQLite may already have done so, for example after a
+ * full disk. If the rollback fails, `broken` has the connection closed when the call ends. */
 static void roll_back(sqlite_store *store)
 {
     struct jobq_error saved;
@@ -33,11 +34,12 @@ static void roll_back(sqlite_store *store)
     jobq__error_restore(&saved);
 }
 
+/* Forgets the previous transaction's lock time, and what it had cached about queues. */
 static void reset_transaction_state(sqlite_store *store)
 {
     store->lock_acquired_us = 0;
     store->unlimited_queue = 0;
-    store->queue_count = 0;
+    store->queue_cache_insertions = 0;
 }
 
 int jobq__sqlite_begin_read(sqlite_store *store)
@@ -46,7 +48,7 @@ int jobq__sqlite_begin_read(sqlite_store *store)
     return jobq__sqlite_execute(store, SQL_BEGIN_READ, NO_ARGS);
 }
 
-static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
+static int begin_write(sqlite_store *store, bool full_sync, bool defer_checkpoint)
 {
     const int rc =
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
@@ -57,42 +59,48 @@ static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
 }
 
-static int begin(sqlite_store *store, bool full_sync, bool defer_checkpoint)
+static int begin_write_and_protect_leases(sqlite_store *store, bool full_sync,
+                                          bool defer_checkpoint)
 {
     const int64_t requested_us = jobq__clock_mono_us();
-    int rc = take_lock(store, full_sync, defer_checkpoint);
+    int rc = begin_write(store, full_sync, defer_checkpoint);
 
     if (rc < 0) {
-        jobq__sqlite_record_lock_timeout(store, requested_us);
+        jobq__sqlite_on_lock_failed(store, requested_us);
         return rc;
     }
-    rc = jobq__sqlite_check_lock_wait(store, requested_us);
+    rc = jobq__sqlite_on_lock_acquired(store, requested_us);
     if (rc < 0)
         roll_back(store);
     return rc;
 }
 
+/* Begins a migration. It cannot extend leases, because their table may not exist yet. */
 int jobq__sqlite_begin_schema(sqlite_store *store)
 {
-    return take_lock(store, store->full_sync, /* defer_checkpoint */ false);
+    return begin_write(store, store->full_sync, /* defer_checkpoint */ false);
 }
 
 int jobq__sqlite_begin(sqlite_store *store)
 {
-    return begin(store, store->full_sync, /* defer_checkpoint */ false);
+    return begin_write_and_protect_leases(store, store->full_sync, /* defer_checkpoint */ false);
 }
 
-/* A commit without sync can be lost in a power failure. The WAL is sequential, so the next synced
- * commit makes it durable too. */
+/* Begins a write transaction that defers the checkpoint and, without `sync`, skips the fsync. Such
+ * a commit can be lost in a power failure. The WAL is sequential, so the next synced commit makes
+ * it durable too. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync)
 {
-    return begin(store, sync && store->full_sync, /* defer_checkpoint */ true);
+    return begin_write_and_protect_leases(store, sync && store->full_sync,
+                                          /* defer_checkpoint */ true);
 }
 
-int jobq__sqlite_finish(sqlite_store *store, int rc)
+/* Commits, or rolls back if `rc` is an error. Returns 0 or the first error. lock_acquired_us is 0
+ * in reads and migrations, which extend no leases. */
+int jobq__sqlite_end_transaction(sqlite_store *store, int rc)
 {
     if (rc >= 0 && store->lock_acquired_us)
-        rc = jobq__sqlite_check_lock_duration(store);
+        rc = jobq__sqlite_before_lock_release(store);
     if (rc >= 0)
         rc = jobq__sqlite_execute(store, SQL_COMMIT, NO_ARGS);
     /* After a failed COMMIT nothing is stored, whether or not the transaction is still open. */
@@ -101,6 +109,8 @@ int jobq__sqlite_finish(sqlite_store *store, int rc)
     return rc;
 }
 
+/* Starts a driver call that is a single write transaction: connects if necessary, and begins. After
+ * a success, the caller must end with jobq__sqlite_leave_transaction. */
 int jobq__sqlite_enter_transaction(sqlite_store *store)
 {
     int rc = jobq__sqlite_enter(store);
@@ -113,5 +123,5 @@ int jobq__sqlite_enter_transaction(sqlite_store *store)
 
 int jobq__sqlite_leave_transaction(sqlite_store *store, int rc)
 {
-    return jobq__sqlite_leave(store, jobq__sqlite_finish(store, rc));
+    return jobq__sqlite_leave(store, jobq__sqlite_end_transaction(store, rc));
 }

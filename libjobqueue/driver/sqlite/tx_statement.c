@@ -21,8 +21,9 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
     return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
 }
 
-/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
- * id. */
+/* Builds the statement that completes a reserved job. The token identifies the reservation by the
+ * job's primary key (seq) and a random number (nonce). With keep_tombstone, the done job is kept
+ * without its body, to detect a repeated push of its id. */
 static int build_done(jobq_tx_params *params, const jobq_settlement *done)
 {
     const sqlite_args args =
@@ -33,6 +34,8 @@ static int build_done(jobq_tx_params *params, const jobq_settlement *done)
     return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count);
 }
 
+/* Sets params->statement from the one of `sql`, `push` and `done` that is given. Other drivers
+ * qualify the table names in `sql`; SQLite needs no change. */
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
 {
     (void)store;

@@ -17,7 +17,8 @@ static int run_script(sqlite_store *store, const char *script)
 }
 
 /* Runs the script that a query returns. *found_out is false if it returns no row. */
-static int run_selected(sqlite_store *store, const char *query, sqlite_args args, bool *found_out)
+static int run_script_from_query(sqlite_store *store, const char *query, sqlite_args args,
+                                 bool *found_out)
 {
     jobq_batch memory = {0};
     jobq_slice script = {0};
@@ -30,8 +31,9 @@ static int run_selected(sqlite_store *store, const char *query, sqlite_args args
     return rc;
 }
 
-/* Creates the log on first use, so that other memory stores have no triggers. */
-static int stop_labelling(sqlite_store *store)
+/* Makes sure that the undo log exists and is not recording. It is created on first use, so that
+ * other memory stores do not pay for its triggers. */
+static int ensure_log_and_clear_label(sqlite_store *store)
 {
     int64_t has_log = 0;
     bool found;
@@ -42,21 +44,24 @@ static int stop_labelling(sqlite_store *store)
     if (has_log)
         return jobq__sqlite_execute(store, SQL_UNDO_CLEAR_LABEL, NO_ARGS);
     rc = run_script(store, SQL_UNDO_CREATE_LOG);
-    return rc < 0 ? rc : run_selected(store, SQL_UNDO_TRIGGERS, NO_ARGS, &found);
+    return rc < 0 ? rc : run_script_from_query(store, SQL_UNDO_TRIGGERS, NO_ARGS, &found);
 }
 
+/* Records the following writes under `label`. A label of 0 stops the recording. */
 int jobq__sqlite_label_writes(void *store, int64_t label)
 {
     int rc = jobq__sqlite_enter_transaction(store);
 
     if (rc < 0)
         return rc;
-    rc = stop_labelling(store);
+    rc = ensure_log_and_clear_label(store);
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_UNDO_SET_LABEL, ARGS(INTEGER(label)));
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
+/* Stops the recording and reverts the writes that have `label`. Then deletes the rows that later
+ * writes added for jobs that no longer exist. */
 int jobq__sqlite_undo_writes(void *store, int64_t label)
 {
     bool found = true;
@@ -64,9 +69,9 @@ int jobq__sqlite_undo_writes(void *store, int64_t label)
 
     if (rc < 0)
         return rc;
-    rc = stop_labelling(store);
+    rc = ensure_log_and_clear_label(store);
     while (rc == 0 && found)
-        rc = run_selected(store, SQL_UNDO_TAKE_LAST, ARGS(INTEGER(label)), &found);
+        rc = run_script_from_query(store, SQL_UNDO_TAKE_LAST, ARGS(INTEGER(label)), &found);
     if (rc == 0)
         rc = run_script(store, SQL_UNDO_DELETE_ORPHANS);
     return jobq__sqlite_leave_transaction(store, rc);

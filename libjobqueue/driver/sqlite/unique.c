@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace a job with the same unique key. If the key's owner is waiting, it is
- * overwritten. A reserved owner cannot be overwritten, so the push creates or overwrites its
- * successor: a job that waits for the key. A trigger passes the key on when the owner releases it.
+ * Pushes that replace a job with the same unique key. The job that holds the key is its owner.
+ *
+ * An owner that is merely waiting is overwritten. That is not possible if it is reserved or has
+ * attachments (stored data such as intermediate results). The push then creates or overwrites the
+ * successor: the one job that waits for the key. A trigger passes the key on when the owner
+ * releases it.
+ *
+ * In both cases item->result becomes JOBQ_PUSH_REPLACED, and item->key_owner is the id of the job
+ * that now has the pushed payload, even if that is the successor.
  */
 #include <stdio.h>
 
@@ -16,6 +22,8 @@ typedef struct {
     char id[JOBQ_ID_SIZE];
 } existing_job;
 
+/* Finds the key's successor, or else its owner. The caller's insert has just violated a unique
+ * index, so finding neither is an error. */
 static int find_job_to_replace(sqlite_store *store, const jobq_push *item, int64_t queue,
                                existing_job *job)
 {
@@ -47,13 +55,16 @@ static int64_t limit_postponement(const jobq_push *item, const existing_job *job
     return latest_ms > now_ms ? latest_ms : now_ms;
 }
 
+/* Overwrites a job with the pushed one. Its position changes, so its index entry (its row in the
+ * table of ready, delayed or blocked jobs) is replaced. A successor has no such entry. */
 static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_job *job,
                            int64_t due_ms, int64_t now_ms)
 {
     int rc = job->is_successor ? 0 : jobq__sqlite_remove_index_entry(store, job->seq);
 
     due_ms = limit_postponement(item, job, due_ms, now_ms);
-    /* The job's share of a concurrency limit must be returned before its group changes. */
+    /* The job's admission (its share of a concurrency limit) must be returned first, because the
+     * new job may count against another limit. */
     rc = rc ? rc : jobq__sqlite_revoke_admission(store, job->seq);
     if (rc == 0)
         rc = jobq__sqlite_execute(
@@ -72,6 +83,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
     return rc;
 }
 
+/* Inserts the pushed job as the successor, or sets item->result to JOBQ_EFULL if the queue is
+ * full. */
 static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms)
 {
@@ -105,7 +118,7 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
 
     if (rc < 0)
         return rc;
-    /* Overwriting an owner that has attachments would lose its stored steps and signals. */
+    /* Overwriting an owner that has attachments would lose them. */
     if (job.is_reserved || (job.has_attachments && !job.is_successor))
         return add_successor(store, item, queue, due_ms, now_ms);
     return replace_waiting(store, item, &job, due_ms, now_ms);

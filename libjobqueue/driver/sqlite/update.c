@@ -9,7 +9,8 @@
 #include "driver/sqlite/sql/queries/update.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* With `fresh`, the job loses its attachments, which hold its stored steps, and starts over. */
+/* Makes a dead job ready again, and reports that to its batch or chain through the queue's event
+ * log (the journal). With `fresh`, the job loses its saved intermediate results (attachments). */
 static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_ms)
 {
     const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
@@ -22,6 +23,7 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
 }
 
+/* Stores the payload that the operator has edited, and notes the edit in the job's history. */
 static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *edit)
 {
     const int rc = jobq__sqlite_execute(store, SQL_EDIT_JOB,
@@ -30,10 +32,12 @@ static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *e
     return rc ? rc : jobq__sqlite_add_history(store, seq, edit->history);
 }
 
-/* Applies the action to the job params->ids[i], or stores in params->results[i] why it cannot. */
+/* Applies the action to the job params->ids[i], or stores in params->results[i] why it cannot.
+ * Returns an error only if the database fails. The optional fence is the job's delivery count as
+ * the caller read it; a job that has run since then counts as not found. */
 static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
 {
-    enum { SEQ, STATE, RESULT, COLUMNS };
+    enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
     int64_t job[COLUMNS];
     const int found =
@@ -43,7 +47,7 @@ static int update_job(sqlite_store *store, const jobq_update_params *params, siz
                                  INTEGER(params->fences ? params->fences[i] : INT64_MAX)),
                             job, COLUMNS);
 
-    params->results[i] = found > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
+    params->results[i] = found > 0 ? (int)job[REFUSAL_CODE] : JOBQ_ENOTFOUND;
     if (found < 0)
         return found;
     if (params->results[i] != 0 || params->dry_run)
@@ -59,6 +63,8 @@ static int update_job(sqlite_store *store, const jobq_update_params *params, siz
         return retry_job(store, job[SEQ], params->fresh, now_ms);
     if (params->action == JOBQ_UPDATE_RUN_NOW)
         return jobq__sqlite_end_delay(store, job[SEQ], now_ms);
+
+    /* The action is JOBQ_UPDATE_DELETE. The state decides which event is reported. */
     if (job[STATE] == JOBQ_DONE)
         return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_NONE, NO_DATA);
     if (job[STATE] == JOBQ_DEAD)

@@ -5,9 +5,10 @@
  *
  * The default VFS uses POSIX locks, so two copies ignore and release each other's locks and corrupt
  * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes
- * with util/lock_fd.h, so every other connection sees this one as if it were in another process. It
- * handles the two files that are locked: the database and its -shm file. The default VFS handles
- * the others. The protocol is in https://sqlite.org/lockingv3.html and walformat.html.
+ * with open file description locks (util/lock_fd.h), so every other connection sees this one as if
+ * it were in another process. It handles the two files that are locked: the database and its -shm
+ * file, the shared index of the write-ahead log (WAL). The default VFS handles the others. The
+ * protocol is in https://sqlite.org/lockingv3.html and walformat.html.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,7 @@
 #include "util/platform.h"
 
 enum {
-    /* Lock offsets in the database file. */
+    /* Lock offsets in the database file, as SQLite's file format defines them. */
     PENDING_BYTE = 0x40000000,
     RESERVED_BYTE = PENDING_BYTE + 1,
     SHARED_START = PENDING_BYTE + 2,
@@ -33,9 +34,10 @@ enum {
     /* Lock offsets in the -shm file. Every connection keeps a read lock on SHM_IN_USE_BYTE. */
     SHM_LOCKS_START = 120,
     SHM_IN_USE_BYTE = SHM_LOCKS_START + SQLITE_SHM_NLOCK,
-    /* This VFS also keeps a read lock on a byte that identifies the database (owner_byte). */
-    SHM_OWNERS_START = 0x40000000,
-    SHM_OWNERS_LENGTH = 0x3ffffff0,
+    /* A range that SQLite does not use. Each connection of this VFS locks one byte in it, which
+     * identifies its database (inode_lock_offset). */
+    SHM_INODE_LOCKS_START = 0x40000000,
+    SHM_INODE_LOCKS_LENGTH = 0x3ffffff0,
     BLOCK_BYTES = 4096
 };
 
@@ -151,6 +153,9 @@ static int set_lock(int fd, int type, off_t start, off_t length)
     return errno == EAGAIN || errno == EACCES || errno == EINTR ? SQLITE_BUSY : SQLITE_IOERR_LOCK;
 }
 
+/* Raises the lock to `level`. SQLite's levels ascend: NONE, SHARED, RESERVED, PENDING, EXCLUSIVE.
+ * SHARED is a read lock on the shared range, and EXCLUSIVE is a write lock on it. PENDING is never
+ * requested; it is the state of a writer that waits for readers to finish. */
 static int file_lock(sqlite3_file *base, int level)
 {
     database_file *file = file_of(base);
@@ -177,6 +182,7 @@ static int file_lock(sqlite3_file *base, int level)
     return code;
 }
 
+/* Lowers the lock to SHARED or NONE, and releases the pending and reserved bytes. */
 static int file_unlock(sqlite3_file *base, int level)
 {
     database_file *file = file_of(base);
@@ -249,9 +255,9 @@ static int shm_open_file(database_file *file)
 /* Each connection locks a byte of the -shm file whose offset depends on its database's inode. If
  * the database is replaced, other processes can thus tell that the -shm file belongs to the old
  * one. */
-static off_t owner_byte(ino_t database_inode)
+static off_t inode_lock_offset(ino_t database_inode)
 {
-    return SHM_OWNERS_START + 1 + (off_t)(database_inode % SHM_OWNERS_LENGTH);
+    return SHM_INODE_LOCKS_START + 1 + (off_t)(database_inode % SHM_INODE_LOCKS_LENGTH);
 }
 
 /* Returns the type of another connection's lock on the range, F_UNLCK if there is none, or -1. */
@@ -267,25 +273,27 @@ static int test_lock(const char *path, off_t start, off_t length)
     return type;
 }
 
-/* The last test guards against file systems whose inode numbers differ between processes: a
- * connection that uses the -shm file keeps a lock on its database. */
+/* Returns whether the -shm file is in use for a database that has since been replaced. That is so
+ * if a connection has locked the byte of another inode, and none has locked the current database.
+ * The second condition is needed on file systems whose inode numbers differ between processes. */
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode)
 {
-    const off_t own = owner_byte(database_inode);
-    const bool has_other_owner =
-        test_lock(store->shm_path, SHM_OWNERS_START, own - SHM_OWNERS_START) == F_RDLCK ||
+    const off_t own = inode_lock_offset(database_inode);
+    const bool is_used_for_other_inode =
+        test_lock(store->shm_path, SHM_INODE_LOCKS_START, own - SHM_INODE_LOCKS_START) == F_RDLCK ||
         test_lock(store->shm_path, own + 1, /* to the end */ 0) == F_RDLCK;
 
-    return has_other_owner && test_lock(store->path, SHARED_START, SHARED_LENGTH) == F_UNLCK;
+    return is_used_for_other_inode &&
+           test_lock(store->path, SHARED_START, SHARED_LENGTH) == F_UNLCK;
 }
 
-static int shm_record_owner(const database_file *file)
+static int shm_lock_inode_byte(const database_file *file)
 {
     struct stat database;
 
     if (fstat(file->fd, &database) != 0)
         return SQLITE_IOERR_FSTAT;
-    return set_lock(file->shm_fd, F_RDLCK, owner_byte(database.st_ino), 1);
+    return set_lock(file->shm_fd, F_RDLCK, inode_lock_offset(database.st_ino), 1);
 }
 
 /* Marks the -shm file as in use. The first user empties it, because its content may be stale. */
@@ -323,7 +331,8 @@ static int shm_map_chunk(database_file *file, bool extend)
     if (st.st_size < end && !extend)
         return SQLITE_DONE;
 
-    /* Allocate every block now: on a full disk, writing to a mapped hole raises SIGBUS. */
+    /* Allocate every new block now, by writing its last byte: on a full disk, writing to a mapped
+     * hole raises SIGBUS. */
     for (off_t last = st.st_size | (BLOCK_BYTES - 1); last < end; last += BLOCK_BYTES)
         if (write_all(file->shm_fd, "", 1, last) != SQLITE_OK)
             return SQLITE_IOERR_SHMSIZE;
@@ -339,6 +348,9 @@ static int shm_map_chunk(database_file *file, bool extend)
     return SQLITE_OK;
 }
 
+/* Sets *out to the address of a region of the -shm file, which is opened on first use. *out is NULL
+ * if the region does not exist and `extend` is false. mmap works in whole pages, so one mapping (a
+ * chunk) holds several regions if a page is larger than a region. */
 static int shm_map(sqlite3_file *base, int region, int size, int extend, void volatile **out)
 {
     database_file *file = file_of(base);
@@ -350,7 +362,7 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
     if (code == SQLITE_OK && !file->shm_attached)
         code = shm_attach(file);
     if (code == SQLITE_OK && !file->shm_attached)
-        code = shm_record_owner(file);
+        code = shm_lock_inode_byte(file);
     if (code != SQLITE_OK)
         return code;
 
@@ -409,7 +421,8 @@ static const sqlite3_io_methods methods = {
     .xShmUnmap = shm_close,
 };
 
-/* SQLite gives the -wal file the database's mode, but its group only when it runs as root. */
+/* Opens the -wal file with the default VFS, and gives it the group of a group-writable database, so
+ * that the other members can write it. SQLite itself does that only when it runs as root. */
 static int open_wal(const char *path, sqlite3_file *base, int flags, int *flags_out)
 {
     const int rc = default_vfs->xOpen(default_vfs, path, base, flags, flags_out);

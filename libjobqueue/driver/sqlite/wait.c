@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Waits until a job may be ready. SQLite cannot notify other processes, so this polls: after 1 ms,
- * and then at intervals that double up to 20 ms.
+ * and then at intervals that double up to 20 ms. An idle worker also wakes when:
  *
- * An idle worker also wakes for a due delayed job, for a pause, restart or cancel request (which
- * change the control version), and when a queue needs a round, that is, a run of the code that
- * applies limits and fires schedules. A worker with many queues passes a watch (driver/watch.h), so
- * that one query covers them all. A producer can instead wait until one job has finished.
+ * - A delayed job is due.
+ * - The control version, a counter of pauses, restarts and cancel requests, has changed.
+ * - The coordinator, which applies limits and fires schedules, must run for one of its queues.
+ *
+ * A worker with many queues passes a watch: a list of queues that one query checks together. A
+ * producer can instead wait until one job has finished. A due time of 0 means never.
  */
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -16,50 +18,51 @@
 enum {
     MAX_INTERVAL_MS = 20,
     /* Even an unchanged database is checked this often, because the lock that another worker holds
-     * for a round can expire without a write. */
+     * while it runs the coordinator can expire without a write. */
     RECHECK_MS = 1000
 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-/* Returns 1 if the queue has work now, 0 if not, or an error. Brings *due_out forward to the time
- * of its next work. Without a queue, it only reads the next due time and the control version. */
-static int check_queue(sqlite_store *store, jobq_slice queue, bool include_rounds, int64_t *due_out,
-                       int64_t *control_version_out)
+/* Returns 1 if the queue has work now, 0 if not, or an error. Lowers *due_out to the time of its
+ * next work. Without a queue, it only reads the next due time and the control version. */
+static int check_queue(sqlite_store *store, jobq_slice queue, bool include_coordinator,
+                       int64_t *due_out, int64_t *control_version_out)
 {
-    enum { HAS_WORK, NEXT_DUE, CONTROL_VERSION, NEXT_ROUND, COLUMNS };
+    enum { HAS_WORK, NEXT_DUE, CONTROL_VERSION, NEXT_COORDINATOR_RUN, COLUMNS };
     int64_t row[COLUMNS];
     const int rc = jobq__sqlite_select(
         store, SQL_POLL_QUEUE,
-        ARGS(STRING(queue), INTEGER(include_rounds), INTEGER(jobq__sqlite_clock_ms(store))), row,
-        COLUMNS);
+        ARGS(STRING(queue), INTEGER(include_coordinator), INTEGER(jobq__sqlite_clock_ms(store))),
+        row, COLUMNS);
 
     if (rc <= 0)
         return rc;
     if (row[NEXT_DUE] > 0)
         jobq__keep_earliest(due_out, row[NEXT_DUE]);
-    if (row[NEXT_ROUND] > 0)
-        jobq__keep_earliest(due_out, row[NEXT_ROUND]);
+    if (row[NEXT_COORDINATOR_RUN] > 0)
+        jobq__keep_earliest(due_out, row[NEXT_COORDINATOR_RUN]);
     *control_version_out = row[CONTROL_VERSION];
     return row[HAS_WORK] != 0;
 }
 
+/* Like check_queue for several queues. Stops at the first one that has work. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
-                      bool include_rounds, int64_t *due_out, int64_t *control_version_out)
+                      bool include_coordinator, int64_t *due_out, int64_t *control_version_out)
 {
     int has_work = 0;
 
     *due_out = 0;
     if (count == 0)
-        has_work =
-            check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out, control_version_out);
+        has_work = check_queue(store, jobq__slice(NULL, 0), include_coordinator, due_out,
+                               control_version_out);
     for (size_t i = 0; i < count && has_work == 0; i++)
-        has_work = check_queue(store, queues[i], include_rounds, due_out, control_version_out);
+        has_work = check_queue(store, queues[i], include_coordinator, due_out, control_version_out);
     return has_work;
 }
 
 /* Returns 1 if the awaited job has finished or does not exist. Returns 0 if `id` is absent. */
-static int check_job(sqlite_store *store, jobq_slice id)
+static int has_job_finished(sqlite_store *store, jobq_slice id)
 {
     int is_unfinished;
 
@@ -85,7 +88,8 @@ int jobq__sqlite_watch(void *store, jobq_watch *watch)
     return rc ? rc : jobq__sqlite_leave(store, find_work(store, watch));
 }
 
-/* Returns 1 if a watched queue has work now. Brings *due_ms forward to the watch's timer. */
+/* Returns 1 if a watched queue has work now. Lowers *due_ms to the time of their next work, which
+ * is converted from the monotonic clock to the store's. */
 static int check_watch(sqlite_store *store, jobq_watch *watch, int64_t *due_ms)
 {
     const int rc = find_work(store, watch);
@@ -110,13 +114,14 @@ static int check_store(sqlite_store *store, wait_state *state)
 {
     const jobq_wait *params = state->params;
     int64_t control_version = 0;
-    int has_work = jobq__sqlite_poll(store, params->queues, params->queue_count,
-                                     /* include_rounds */ true, &state->due_ms, &control_version);
+    int has_work =
+        jobq__sqlite_poll(store, params->queues, params->queue_count,
+                          /* include_coordinator */ true, &state->due_ms, &control_version);
 
     if (has_work == 0 && params->watch)
         has_work = check_watch(store, params->watch, &state->due_ms);
     if (has_work == 0)
-        has_work = check_job(store, params->job);
+        has_work = has_job_finished(store, params->job);
     if (has_work < 0)
         return has_work;
     if (has_work)
@@ -128,16 +133,16 @@ static int check_store(sqlite_store *store, wait_state *state)
     return 0;
 }
 
-/* Skips the check if no other connection has committed since the previous one. An idle poll then
- * has the same cost for any number of queues. */
-static int check_if_changed(sqlite_store *store, wait_state *state, int64_t now_ms)
+/* Like check_store, but returns 0 at once if no other connection has committed since the previous
+ * one. An idle poll then has the same cost for any number of queues. */
+static int check_store_if_changed(sqlite_store *store, wait_state *state, int64_t now_ms)
 {
     int64_t version = 0;
     const int rc = jobq__sqlite_select_integer(store, SQL_GET_DATA_VERSION, NO_ARGS, &version);
 
-    if (rc < 0 || (version == store->checked_version && now_ms < state->recheck_at_ms))
+    if (rc < 0 || (version == store->polled_data_version && now_ms < state->recheck_at_ms))
         return rc;
-    store->checked_version = version;
+    store->polled_data_version = version;
     state->recheck_at_ms = now_ms + RECHECK_MS;
     return check_store(store, state);
 }
@@ -147,7 +152,8 @@ static int64_t time_until_due_ms(const sqlite_store *store, const wait_state *st
     return state->due_ms ? state->due_ms - jobq__sqlite_clock_ms(store) : INT64_MAX;
 }
 
-/* The store is not held while sleeping, so that another thread can fork. */
+/* Returns the JOBQ_WAIT_* reason why the wait ended, or an error. The store's handle is unlocked
+ * during each sleep, because a fork in another thread has to wait for it. */
 int jobq__sqlite_wait(void *store, const jobq_wait *params)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -164,7 +170,7 @@ int jobq__sqlite_wait(void *store, const jobq_wait *params)
 
         if (rc < 0)
             return rc;
-        outcome = jobq__sqlite_leave(store, check_if_changed(store, &state, now_ms));
+        outcome = jobq__sqlite_leave(store, check_store_if_changed(store, &state, now_ms));
         if (outcome != 0)
             return outcome;
         due_in_ms = time_until_due_ms(store, &state);

@@ -4,15 +4,16 @@
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
--- driver finds a row again after reading it, and counters that must keep counting. The store layer
--- sanitizes the others.
+-- driver finds a row again after reading it, and keep counters from overflowing. The library
+-- corrects other invalid values when it reads them.
 --
 -- A job is a row of jobqueue_job, to which other tables refer by its primary key, `seq`. Names in
 -- braces are replaced at build time (queries/common.sql). The comments use these terms:
 --
 -- - The coordinator is the part of the library that applies limits, fires schedules and advances
 --   flows (chains and batches). Each of its runs, a round, reads the journal, a log of job events.
--- - A job that has a group is blocked until the coordinator admits it, that is, lets it run.
+-- - A job that has a group (a name, such as a customer's, by which limits count jobs) is blocked
+--   until the coordinator admits it, that is, lets it run.
 -- - A successor is a job that waits for a started job to release their common unique key.
 
 CREATE TABLE jobqueue_queue(
@@ -34,9 +35,13 @@ CREATE TABLE jobqueue_queue(
     flags INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
--- When each queue needs a round, apart from its journal. Flag 1 is JOBQ_QUEUE_HAS_RUNNABLE.
+-- Finds the queues whose coordinator is due. If blocked jobs could be admitted (`flags & 1`,
+-- JOBQ_QUEUE_HAS_RUNNABLE), the timestamp is 1, which is always in the past.
 CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 ELSE wake_at END);
 
+-- Four counters say how earlier runs ended: with an error (failures), with the death of the process
+-- (crashes), by the handler putting the job back (releases), or in order to wait for a time, a
+-- message or child jobs (suspensions). `header` holds the job's options and `body` its payload.
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
@@ -173,7 +178,8 @@ CREATE TABLE jobqueue_result(
     result BLOB NOT NULL
 );
 
--- A job's steps and signals. Values can be large, so they are not stored in the index.
+-- A job's attachments: its saved intermediate results and the signals (messages) sent to it. Values
+-- can be large, so they are not stored in the index.
 CREATE TABLE jobqueue_attachment(
     queue INTEGER NOT NULL,
     seq INTEGER NOT NULL CHECK(typeof(seq) = 'integer'),
@@ -265,7 +271,7 @@ CREATE TABLE jobqueue_journal(
     data BLOB
 );
 CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
--- Deferred signals.
+-- Finds the signals that were sent to a job in an application's transaction and await delivery.
 CREATE INDEX jobqueue_journal_job ON jobqueue_journal(job_id) WHERE kind = {JOURNAL_MESSAGE};
 
 -- The rest of the journal: how many jobs of each group have become blocked. SQLite has one writer

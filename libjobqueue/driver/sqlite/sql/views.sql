@@ -1,14 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of the first schema version; schema.sql describes the tables and the terms. jobqueue_jobs
--- is for people. jobqueue_push and jobqueue_done act as stored procedures: an application inserts a
--- row to push or complete a job in its own transaction, and a trigger does the work.
+-- Views of the first schema version; schema.sql describes the tables. jobqueue_jobs is for people.
+-- jobqueue_push and jobqueue_done act as stored procedures: an application inserts a row to push or
+-- complete a job in its own transaction, and a trigger does the work.
 --
 -- Each view is dropped first because tools that drop all tables, such as Laravel's migrate:fresh,
 -- can leave views behind.
 --
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
 -- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
+--
+-- `seq` is a job's primary key, and `rank` is its priority as a sort key. A job that has a group,
+-- such as a customer, is blocked until its limits let it run, which sets `admission`. The
+-- coordinator, which applies limits and advances flows (chains and batches), learns of changes from
+-- the event log jobqueue_journal. `journaled` marks the jobs of a flow. Attachments are a job's
+-- stored data, such as intermediate results.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
@@ -83,9 +89,9 @@ FROM jobqueue_queue q;
 -- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
 -- unique key, and 0 to keep it.
 --
--- On a database server, a deferred push takes effect after the commit, so that it locks nothing.
--- Here no other connection can write before the commit, so it is applied at once. To behave alike,
--- it ignores the capacity and always reports 'stored'.
+-- is_deferred marks a push that a database server would apply only after the commit, to avoid
+-- locks, and whose outcome it therefore cannot report. SQLite applies it at once. To behave like
+-- the servers, it ignores the capacity and always reports 'stored'.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,

@@ -7,7 +7,12 @@
 -- A reservation is identified by the job's primary key (seq) and a random number (nonce).
 
 -- name: tx_push
--- Returns the job's id and the result.
+-- Returns the job's id and a result such as 'stored' or 'duplicate'. The less obvious parameters:
+-- - :replaces overwrites a job with the same unique key, but cannot postpone it beyond :max_wait_ms
+--   after its first push.
+-- - :journaled reports the job's end to its batch or chain.
+-- - :deferred ignores the queue's capacity and always reports 'stored'.
+-- - :tracked keeps the job's result, and :dedup_ms keeps its id in use after it ends.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
 -- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
 INSERT INTO jobqueue_push (
@@ -32,11 +37,11 @@ INSERT INTO jobqueue_done (seq, nonce, keep_ms, result, history, tombstone) VALU
     CAST(:result AS BLOB), CAST(:history AS BLOB), CAST(:tombstone AS INTEGER));
 
 -- The library runs the remaining statements on the application's connection too, for example to
--- create a batch or send a signal in its transaction (jobq_tx_dialect in driver/interface.h). The
--- state of batches is kept as key-value pairs in jobqueue_kv.
+-- create a batch or send a signal (a message to a job) in its transaction (jobq_tx_dialect in
+-- driver/interface.h). The state of batches is kept as key-value pairs in jobqueue_kv.
 
 -- name: tx_database_get
--- The first row is that of the main database.
+-- Finds out which file the connection uses. The first row is that of the main database.
 PRAGMA database_list;
 
 -- name: tx_empty_begin
@@ -44,6 +49,7 @@ PRAGMA database_list;
 BEGIN;
 
 -- name: tx_empty_commit
+-- Ends the transaction that tx_empty_begin has opened if it succeeded.
 COMMIT;
 
 -- name: tx_savepoint
@@ -56,8 +62,9 @@ ROLLBACK TO jobqueue_push;
 RELEASE jobqueue_push;
 
 -- name: tx_lock
--- Takes the write lock without needing a table, and at most frees an unused page. A transaction
--- that has read first could not wait for that lock.
+-- Takes the write lock before the library reads anything, because SQLite does not wait for that
+-- lock in a transaction that has already read. This pragma serves as a harmless write that needs no
+-- table: at most, it frees an unused page.
 PRAGMA main.incremental_vacuum(1);
 
 -- name: tx_queue_add
@@ -94,14 +101,16 @@ INSERT INTO jobqueue_kv (queue, key, value) VALUES (
 ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value WHERE value = CAST(:expected AS BLOB);
 
 -- name: tx_message_add
--- Appends a message to the queue's event log, for a worker to process after the commit.
+-- Appends a message to the queue's event log, for a worker to process after the commit. The column
+-- `mark` holds the time of sending.
 -- params: queue, id, data
 INSERT INTO jobqueue_journal (queue, kind, mark, job_id, data) VALUES (
     (SELECT id FROM jobqueue_queue WHERE name = :queue), {JOURNAL_MESSAGE},
     (SELECT now FROM jobqueue_clock), CAST(:id AS TEXT), CAST(:data AS BLOB));
 
 -- name: tx_job_queue_get
--- Finds the queue of a job that is not done, or of an unprocessed message about that job.
+-- Finds the queue of a job that is not done, or of an unprocessed message about that job. Both
+-- parameters are the job's id, because each may be used only once.
 -- params: id, message_id
 SELECT (SELECT name FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead FROM (
     SELECT queue, state = {DEAD} AS is_dead FROM jobqueue_job

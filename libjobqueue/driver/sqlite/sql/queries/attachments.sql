@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading and writing a job's attachments: the key-value pairs in which a job with steps keeps its
--- step results and the signals that were sent to it. `seq` is the job's primary key.
+-- Reading and writing a job's attachments: the key-value pairs that hold its saved intermediate
+-- results and the signals (messages) that were sent to it. `seq` is the job's primary key.
 --
 -- A job that waits for a signal is delayed, and `awaited` holds the key whose write ends the delay.
 
 -- name: find_attachment_owner
--- :worker_id is NULL unless the job must be reserved under the lease token (:seq and :nonce).
+-- Finds a job by its id. If :worker_id is not NULL, that worker must also hold the reservation that
+-- :seq and the random number :nonce identify. CROSS JOIN only fixes the join order.
 -- params: id, queue_name, worker_id, seq, nonce
 SELECT j.queue, j.seq, j.state = {DONE} AS is_done, j.has_attachments,
     j.awaited IS NOT NULL AS is_waiting
@@ -48,5 +49,6 @@ UPDATE jobqueue_job SET has_attachments = :value WHERE seq = :seq AND has_attach
 UPDATE jobqueue_job SET awaited = :key WHERE seq = :seq AND awaited IS NOT :key;
 
 -- name: end_wait
+-- Runs after :key was written. If it changes a row, the caller ends the job's delay.
 -- params: seq, key
 UPDATE jobqueue_job SET awaited = NULL WHERE seq = :seq AND awaited = :key;

@@ -8,6 +8,9 @@
 --
 -- `seq` is a job's primary key, and `rank` is its priority as a sort key. ../schema.sql describes
 -- the tables. The coordinator is the part of the library that applies limits and fires schedules.
+-- Limits count jobs by group, such as a customer, and a job that waits for them is "blocked".
+--
+-- Some fragments expect the surrounding query to have jobqueue_job under the alias j.
 
 -- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED, RESERVED or
 -- BLOCKED.
@@ -19,22 +22,22 @@
 -- constant: KEY_RELEASED = 1
 -- constant: KEY_AWAITED = 2
 
--- Limits a corrupt counter, so that arithmetic on it cannot overflow.
+-- 2^61 - 1. Limits a corrupt counter, so that arithmetic on it cannot overflow.
 -- constant: MAX_COUNTER = 2305843009213693951
 
--- fragment: claims_key(job)
+-- fragment: owns_or_awaits_key(job)
 -- Whether the job owns its unique key or waits for it. SQLite uses the partial index
 -- jobqueue_job_unique only if a query repeats its condition.
 {job}.unique_key IS NOT NULL AND {job}.state = {LIVE} AND {job}.key_state <> {KEY_RELEASED}
 
 -- fragment: is_successor(job)
-{claims_key({job})} AND {job}.key_state = {KEY_AWAITED}
+{owns_or_awaits_key({job})} AND {job}.key_state = {KEY_AWAITED}
 
 -- fragment: key_owner(queue, unique_key)
 -- Selects the id of the job that owns a unique key.
 SELECT owner.id FROM jobqueue_job owner
 WHERE owner.queue = {queue} AND owner.unique_key = {unique_key}
-    AND {claims_key(owner)} AND owner.key_state = {KEY_OWNED}
+    AND {owns_or_awaits_key(owner)} AND owner.key_state = {KEY_OWNED}
 
 -- fragment: queue_reservations
 -- The reservations r of a queue and their workers w. One index lookup per worker is cheaper than
@@ -52,8 +55,9 @@ EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.worker = {worker}.key)
 EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq)
 
 -- fragment: is_blocked_entry(entry, job)
--- Whether a row of jobqueue_blocked is the entry of the job. Its rank is lower by RANKS if the job
--- goes ahead of the rest of its group.
+-- Whether a row of jobqueue_blocked is the entry of the job. To put a job ahead of its whole group,
+-- RANKS (the number of possible ranks) is subtracted from the entry's rank, so both values must be
+-- tried.
 {entry}.queue = {job}.queue AND {entry}.group_name = {job}.group_name
     AND {entry}.rank IN ({job}.rank, {job}.rank - {RANKS})
     AND {entry}.available_at = {job}.available_at AND {entry}.seq = {job}.seq
@@ -70,21 +74,26 @@ CASE WHEN j.state <> {LIVE} THEN j.state
     ELSE {READY} END
 
 -- fragment: may_be_retrying
--- The condition of the index jobqueue_job_retrying.
+-- Preselects the jobs for retrying_jobs, and is the condition of the index jobqueue_job_retrying. A
+-- suspension is a run that ended in order to continue later. `awaited` is set while the job waits
+-- for a message or a child job.
 failures + crashes + suspensions > 0 AND state = {LIVE} AND awaited IS NULL
 
 -- fragment: retrying_jobs
--- The jobs j that wait for another try. Either an attempt has failed or crashed, or the job was
--- suspended with an error and is delayed, which means that one of its steps will be retried.
+-- The FROM and WHERE clauses for the unreserved jobs j that wait for another try. There are two
+-- cases:
+-- - An attempt has failed or crashed.
+-- - One step of the handler has failed and is retried on its own. Such a job is suspended, delayed
+--   and has an error, and its handler has never released it.
 jobqueue_job j INDEXED BY jobqueue_job_retrying
 WHERE j.queue = :queue AND {may_be_retrying}
     AND (failures + crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED}
         AND EXISTS (SELECT 1 FROM jobqueue_error WHERE seq = j.seq))
     AND j.seq NOT IN (SELECT r.seq FROM {queue_reservations} WHERE {is_alive(w)})
 
--- fragment: future_of_group(job, now)
+-- fragment: latest_future_time_in_group(job, now)
 -- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
--- in the future, which means that the clock has stepped back.
+-- in the future, which means that the system clock was set back.
 (SELECT max(b.available_at) FROM jobqueue_blocked b
 WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {job}.rank
     AND b.available_at > {now})
@@ -100,8 +109,9 @@ substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEP
     OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))
 
 -- fragment: is_claimed(queue)
--- Whether a process holds the coordinator's lock on the queue. Without the upper bound, the lock of
--- a dead process would last for as long as the clock was set back.
+-- Whether a process holds the coordinator's lock on the queue. The lock is taken for claim_ms. If
+-- more than twice that remains, the clock was set back, and the lock counts as expired. A dead
+-- process could otherwise keep it for a long time.
 ({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)
 
 -- fragment: reset_counters
@@ -109,8 +119,8 @@ rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0
 snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, awaited = NULL
 
 -- fragment: count_delivery
--- The fence counts deliveries too, but is never reset. A delivery is added to the job's row when
--- its reservation ends.
+-- Counts a delivery, which is done when its reservation ends. `fence` is like `deliveries`, but a
+-- manual retry does not reset it.
 fence = fence + 1, deliveries = deliveries + 1
 
 -- fragment: control_version

@@ -3,6 +3,9 @@
 -- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
 -- cancel requests, so that workers notice them. The generation counts only restarts. A successor is
 -- a job that waits for a reserved job to release its unique key.
+--
+-- `seq` is a job's primary key. A LIVE job is neither done nor dead. Names in braces are constants,
+-- or fragments from common.sql.
 
 -- name: get_control_version
 SELECT {control_version};
@@ -44,7 +47,8 @@ LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
 WHERE j.id = :id AND j.state = {LIVE};
 
 -- name: request_cancel
--- :request is 1 (cooperative) or 2 (hard). A cooperative request never replaces a hard one.
+-- Tells the worker of a reserved job to cancel it. :request is 1 to ask the handler to stop, or 2
+-- to interrupt it. The stronger request wins.
 -- params: seq, request
 UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
 
@@ -53,7 +57,8 @@ UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
 UPDATE jobqueue_job SET cancel = 0 WHERE seq = :seq;
 
 -- name: cancel_waiting_job
--- has_detail says that the job has an error, history or result in another table.
+-- Makes the job dead, to be kept for :keep_ms (0: forever). has_detail says that the job has an
+-- error, history or result in another table, and :adds_detail that the caller is adding one.
 -- params: seq, now, reason, adds_detail, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD}, cancel = 0, rescued = 0, died_at = :now, reason = :reason,
@@ -62,6 +67,9 @@ SET state = {DEAD}, cancel = 0, rescued = 0, died_at = :now, reason = :reason,
 WHERE seq = :seq;
 
 -- name: first_waiting_job
+-- Returns any one waiting job, for clearing the queue. That includes jobs recovered from dead
+-- workers (rescued) and jobs that wait for a limit (blocked). has_attachments tells the caller that
+-- the job has stored data, such as intermediate results.
 -- params: queue
 SELECT j.seq, j.has_attachments
 FROM (

@@ -1,10 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Steps that several operations share: looking up a queue, adding and removing a job's index entry,
--- storing its details, and deleting it. A job's index entry is its row in jobqueue_ready,
--- jobqueue_rescued, jobqueue_delayed or jobqueue_blocked. Its details are its error, history and
--- result. `seq` is its primary key. `key_state` says whether it owns its unique key, has released
--- it, or waits for it.
+-- Statements that several operations share. Names in braces are constants or fragments
+-- (common.sql).
+--
+-- - `seq` is a job's primary key, and `rank` is its priority as a sort key.
+-- - A waiting job has an entry in the table of its state: jobqueue_ready, jobqueue_delayed,
+--   jobqueue_rescued (recovered from a dead worker) or jobqueue_blocked (waiting for the limits of
+--   its group, such as a customer).
+-- - has_detail says that the job has an error, history or result in another table, and
+--   has_attachments that it has key-value pairs, such as intermediate results.
 
 -- name: find_queue
 -- params: name
@@ -32,7 +36,8 @@ INSERT INTO jobqueue_rescued (queue, rank, available_at, seq) {entry_of_job};
 INSERT INTO jobqueue_delayed (queue, rank, due, seq) {entry_of_job};
 
 -- name: add_to_blocked
--- `rank` is the priority as a sort key. Subtracting RANKS puts the job ahead of every priority.
+-- :goes_first is 0 or 1. Subtracting RANKS, the number of possible ranks, puts the job ahead of
+-- every priority.
 -- params: seq, goes_first
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT queue, group_name, rank - :goes_first * {RANKS}, available_at, seq
@@ -74,9 +79,11 @@ WHERE seq = :seq
     AND position <= (SELECT max(position) FROM jobqueue_history WHERE seq = :seq) - {HISTORY_MAX};
 
 -- name: release_key
--- The trigger jobqueue_key_released passes the key to the job that waits for it, if any.
+-- Releases the job's unique key. The trigger jobqueue_key_released passes it to the job that waits
+-- for it, if any.
 -- params: seq
-UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {claims_key(j)};
+UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED}
+WHERE seq = :seq AND {owns_or_awaits_key(j)};
 
 -- name: delete_simple_job
 -- Deletes the job only if nothing else needs to be cleaned up. The end of a job that counts against
@@ -88,6 +95,7 @@ WHERE seq = :seq AND NOT has_detail AND NOT has_attachments AND unique_key IS NU
     AND (:is_reported OR NOT (admission OR journaled));
 
 -- name: delete_job
+-- If this deletes nothing, the caller deletes the job's attachments and repeats it.
 -- params: seq
 DELETE FROM jobqueue_job WHERE seq = :seq AND NOT has_attachments;
 

@@ -3,7 +3,8 @@
 -- Blocked jobs, and each queue's journal, a log of job events. The library's coordinator reads the
 -- journal to apply limits and advance batches (doc/internals/coordination.md):
 --
--- 1. A job that has a group is blocked instead of ready. A trigger counts it in jobqueue_arrival.
+-- 1. A job that has a group, such as a customer, is blocked instead of ready. A trigger counts it
+--    as an "arrival" of that group, in jobqueue_arrival.
 -- 2. The coordinator "admits" the job when the limits allow it. The job becomes ready, and its
 --    column `admission` gets flags that say so.
 -- 3. When those flags change, for example because the job ends, a journal entry reports it. For a
@@ -12,12 +13,13 @@
 -- `seq` is a primary key, and `rank` is the priority as a sort key.
 
 -- fragment: new_admission
--- The job's flags after a change. Flags are added only to a job that has some.
+-- The job's flags after a change. A job without flags is not subject to limits, and gains none.
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
 
 -- name: insert_change
--- Writes nothing if the flags stay the same and the job has no event to report. A done job has
--- reported its last event.
+-- Logs a change of the job's flags, an :event such as its completion (0 for none), or both. The
+-- columns from `event` on are filled only for an event of a journaled job (`journaled` is 0 or 1).
+-- Writes nothing if there is nothing to report, or if the job is already stored as done.
 -- params: seq, kept_flags, added_flags, event, data
 INSERT INTO jobqueue_journal (
     queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
@@ -33,13 +35,16 @@ WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (jou
 UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
 
 -- name: keep_group_order
--- If the clock has stepped back, new jobs must not overtake the blocked jobs of their group.
+-- Raises the due time of new jobs to that of the last blocked job of their group. This applies only
+-- after the system clock was set back, when the new jobs would overtake the older ones.
 -- params: first_seq, last_seq, now
-UPDATE jobqueue_job SET available_at = {future_of_group(jobqueue_job, :now)}
-WHERE seq BETWEEN :first_seq AND :last_seq AND available_at < {future_of_group(jobqueue_job, :now)};
+UPDATE jobqueue_job SET available_at = {latest_future_time_in_group(jobqueue_job, :now)}
+WHERE seq BETWEEN :first_seq AND :last_seq
+    AND available_at < {latest_future_time_in_group(jobqueue_job, :now)};
 
 -- name: block_job
--- A job that had been admitted goes ahead of its whole group, by getting a negative rank.
+-- Makes a job wait for its limits. If it had been admitted before, it goes ahead of its whole
+-- group: subtracting RANKS, the number of possible ranks, makes its rank negative.
 -- params: seq
 INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT queue, group_name, rank - iif(admission, {RANKS}, 0), available_at, seq
@@ -59,7 +64,8 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
 
 -- name: admit_job
 -- Clearing the lowest bit of the rank puts the job ahead of the ready jobs of its priority that
--- have not waited for a limit. Nothing changes if the blocked job was deleted by hand.
+-- have not waited for a limit. Nothing changes if the blocked job was deleted by hand. WATCHED is
+-- the only flag that a blocked job can have.
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
@@ -67,11 +73,13 @@ WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_a
 
 -- name: insert_shortfall
 -- Reports that the group had :job_count fewer blocked jobs than the coordinator wanted to admit.
+-- :flags and :mark are copied from its request.
 -- params: queue, group_name, flags, job_count, mark
 INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
 VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :job_count, :mark);
 
 -- name: insert_message
+-- Appends opaque data for the coordinator's next run.
 -- params: queue, data
 INSERT INTO jobqueue_journal (queue, kind, data) VALUES (:queue, {JOURNAL_MESSAGE}, :data);
 

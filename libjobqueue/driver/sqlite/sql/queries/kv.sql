@@ -8,11 +8,14 @@
 -- again (`wake_at`), and the JOBQ_QUEUE_* flags for the workers.
 
 -- name: get_status
+-- Returns the claim's token, its end (0 unless it is in force), the two values stored at its last
+-- release, and whether the coordinator has job events to process.
 -- params: queue, now
 SELECT claim, iif({is_claimed(q)}, claimed_until, 0), wake_at, flags, {has_journal(q)}
 FROM jobqueue_queue q WHERE id = :queue;
 
 -- name: take_claim
+-- The caller has already checked, in this transaction, that it may take the claim.
 -- params: queue, claim, claim_ms, now
 UPDATE jobqueue_queue SET claim = :claim, claim_ms = :claim_ms, claimed_until = :now + :claim_ms
 WHERE id = :queue;
@@ -27,6 +30,7 @@ WHERE id = :queue;
 SELECT value FROM jobqueue_kv WHERE queue = :queue AND key = :key;
 
 -- name: key_has_changed
+-- Returns 1 if the key exists with a value other than :value. A missing key counts as unchanged.
 -- params: queue, key, value
 SELECT count(*) FROM jobqueue_kv WHERE queue = :queue AND key = :key AND value <> :value;
 

@@ -2,11 +2,13 @@
 --
 -- Reading waiting jobs without reserving them (peeking), and moving them between lanes.
 --
--- Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group to which the
--- same pauses and limits apply, and its name is stored in group_name (see lanes.c). A job that has
--- passed its limits is admitted, and is ready.
+-- Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group (such as a
+-- customer) to which the same pauses and limits apply, and its name is stored in group_name (see
+-- lanes.c). A job that has passed its limits is admitted, and is ready.
 --
--- `seq` is a job's primary key. `rank` is 2 * (9 - priority), plus 1 unless the job is admitted.
+-- `seq` is a job's primary key. Jobs run in ascending order of `rank`, which is 2 * (9 - priority),
+-- plus 1 unless the job is admitted. Admitted jobs thus have even ranks and go first within their
+-- priority.
 
 -- fragment: peeked_columns(lane)
 -- The columns of jobq_peeked_job, for the job j and its row e in jobqueue_blocked or
@@ -26,7 +28,8 @@ ORDER BY e.rank, e.available_at, e.seq LIMIT :limit;
 
 -- name: peek_admitted
 -- Returns admitted jobs, lowest priority first. Looking up the even rank of each priority skips the
--- other ready jobs without reading them.
+-- other ready jobs without reading them. CROSS JOIN keeps `priorities` as the outer loop, which
+-- gives the order. :lane is unused; both peeks share one argument list.
 -- params: queue, range, limit, with_bodies, lane, below_priority
 WITH RECURSIVE priorities (priority) AS (
     SELECT 0 UNION ALL SELECT priority + 1 FROM priorities WHERE priority < {TOP_PRIORITY})
@@ -45,6 +48,7 @@ WHERE seq = :seq AND id = :id AND group_name = :lane AND available_at = :availab
     AND queue = :queue;
 
 -- name: move_job
+-- Assigns the job to a lane. `rank | 1` gives it the odd rank of a job that is not admitted.
 -- params: seq, lane, available_at, admission
 UPDATE jobqueue_job
 SET group_name = :lane, available_at = :available_at, admission = :admission, rank = rank | 1

@@ -1,8 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases. :uptime is the time since the boot whose id is :boot. `running`
--- holds the tokens of the jobs that the worker is running. `rescued` is set if its lease expired
--- and its jobs were made ready again.
+-- Worker records and their leases. A worker renews its lease with each heartbeat.
+--
+-- - `key` is the record's primary key, `id` is the worker's public name, and `lease` is the length
+--   of its lease in milliseconds.
+-- - Leases are measured in :uptime, the time since the machine booted, so that changes of the wall
+--   clock (:now) do not affect them. :boot is the id of that boot.
+-- - `running` holds one fixed-size token for each job that the worker is running.
+-- - `rescued` is set if its lease expired and its jobs were made ready again.
 
 -- name: find_worker
 -- params: boot, uptime, id
@@ -14,6 +19,8 @@ INSERT INTO jobqueue_worker (id, boot, lease_expires_at, lease, started_at)
 VALUES (:id, :boot, :uptime + :lease, :lease, :now);
 
 -- name: restart_lease
+-- Revives an expired lease when the worker reserves jobs. Unlike renew_lease it keeps `rescued`, so
+-- that the next heartbeat tells the worker of its loss.
 -- params: boot, uptime, key, lease
 UPDATE jobqueue_worker SET boot = :boot, lease_expires_at = :uptime + :lease, lease = :lease
 WHERE key = :key;
@@ -57,6 +64,8 @@ SELECT count(*) FROM jobqueue_reserved WHERE worker = :key;
 DELETE FROM jobqueue_worker AS w WHERE id = :id AND NOT {has_reservations(w)};
 
 -- name: list_reservations
+-- seq (the job's primary key), nonce (a random number) and uses_journal form the token that
+-- identifies a reservation. Only the MySQL driver needs the last of them.
 -- params: worker_id
 SELECT j.id, q.name, r.seq, r.nonce, 0 AS uses_journal, j.cancel
 FROM jobqueue_reserved r
@@ -66,12 +75,14 @@ WHERE r.worker = (SELECT key FROM jobqueue_worker WHERE id = :worker_id)
 ORDER BY r.seq;
 
 -- name: list_workers
--- A lease from an earlier boot counts as having expired when this boot began. Its length is 0,
--- because a rescue need not wait for that worker to renew it.
+-- Lists the workers that are alive or still hold jobs. A lease from an earlier boot counts as
+-- having expired when this boot began. Its length is 0, because a rescue need not wait for that
+-- worker to renew it.
 -- params: boot, uptime, now, token_size
 SELECT id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
-    iif(boot = :boot, lease_expires_at, 0) - :uptime + :now, iif(boot = :boot, lease, 0),
-    length(running) / :token_size,
+    iif(boot = :boot, lease_expires_at, 0) - :uptime + :now, -- the expiry on the wall clock
+    iif(boot = :boot, lease, 0),
+    length(running) / :token_size, -- the number of running jobs
     (SELECT count(*) FROM jobqueue_reserved r WHERE r.worker = w.key)
 FROM jobqueue_worker w
 WHERE {is_alive(w)} OR {has_reservations(w)}

@@ -2,13 +2,14 @@
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired is reported as ready, even
 -- before maintenance has moved it. `rank` encodes the priority, and `seq` is the job's primary key.
--- :keys_only omits the payload, error, history and result. A successor is a job that waits for a
--- reserved job to release its unique key. `deadline_base` is the time from which relative
--- deadlines, such as the expiry, count.
+-- :keys_only omits the payload, error, history and result, and :omits_large omits a large payload
+-- or result. A successor is a job that waits for a reserved job to release its unique key.
+-- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 --
 -- Each listing returns the :limit jobs whose sort key follows (:after_rank, :after_time,
--- :after_seq), and uses 0 for the parts of that key that it does not need. Names in braces are
--- constants, or fragments from this file and common.sql.
+-- :after_seq), and uses 0 for the parts of that key that it does not need. For the first page, the
+-- key is lower than any real one. All listings share one argument list, so some parameters are
+-- unused. Names in braces are constants, or fragments from this file and common.sql.
 
 -- fragment: counter(column)
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.
@@ -19,14 +20,15 @@ max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
 CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
 -- fragment: is_omitted(column)
--- SQLite takes the length of a blob without reading it.
+-- Whether a value is left out for its size. SQLite takes the length of a blob without reading it.
 (:omits_large AND length({column}) > {LARGE_BYTES})
 
 -- fragment: job_columns
--- The columns of jobq__sql_read_job, for the job j and the tables of job_joins. The stored delivery
--- count and fence do not include a current reservation, so that is added.
+-- The columns of jobq__sql_read_job, for the job j and the tables of job_joins. The stored
+-- `deliveries` and `fence` (a delivery count that is never reset) do not include a current
+-- reservation, so that is added.
 q.name,
--- The state.
+-- The state. A reservation (r) without a live worker (w) has expired, so the job is ready.
 CASE WHEN w.key IS NOT NULL THEN {RESERVED} WHEN r.seq IS NOT NULL THEN {READY}
     ELSE {unreserved_state} END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
@@ -44,14 +46,15 @@ CASE WHEN NOT :keys_only AND NOT {is_omitted(j.body)} THEN j.body END,
 CASE WHEN j.has_detail AND NOT :keys_only THEN (SELECT result FROM jobqueue_result
     WHERE seq = j.seq AND NOT (j.state = {DONE} AND {is_omitted(result)})) END,
 j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
-CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR} WHEN {claims_key(j)} THEN {UNIQUE_OWNER} END,
+CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR}
+    WHEN {owns_or_awaits_key(j)} THEN {UNIQUE_OWNER} END,
 -- Whether a blocked job goes ahead of the rest of its group.
 (SELECT e.rank < 0 FROM jobqueue_blocked e WHERE {is_blocked_entry(e, j)}),
 j.has_attachments, j.awaited, j.seq, CASE WHEN {is_omitted(j.body)} THEN length(j.body) END
 
 -- fragment: job_joins
--- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
--- :boot.
+-- Joins the job's queue q, its reservation r and the worker w that holds it. w is NULL unless the
+-- lease is valid. Leases use :uptime, the time since the boot whose id is :boot.
 CROSS JOIN jobqueue_queue q ON q.id = j.queue
 LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
 LEFT JOIN jobqueue_worker w ON w.key = r.worker AND {is_alive(w)}
@@ -66,7 +69,8 @@ WHERE j.id = :id AND (:queue_name IS NULL OR q.name = :queue_name);
 SELECT entry FROM jobqueue_history WHERE seq = :seq ORDER BY position LIMIT {HISTORY_MAX};
 
 -- fragment: page
--- Each listing defines a table `keys` with the sort key and the seq of the jobs on the page.
+-- Loads the jobs of a page, followed by their sort keys. Each listing first selects them in a table
+-- `keys`. Its `tiebreaker` is the job's seq, negated if the order is descending.
 SELECT {job_columns}, k.rank, k.time, k.tiebreaker
 FROM keys k
 CROSS JOIN jobqueue_job j ON j.seq = k.seq {job_joins}
@@ -89,14 +93,15 @@ WITH keys (rank, time, tiebreaker, seq) AS (
     UNION ALL
     {first_entries(jobqueue_rescued, available_at, queue = :queue)}
     UNION ALL
-    -- Delayed jobs are indexed by time, so only those of the cursor's rank can be read in order.
+    -- The due delayed jobs are read in two parts, because their index is ordered by time and not by
+    -- rank. First come the remaining jobs of :after_rank, for which that order is right.
     SELECT * FROM (
         SELECT rank, due, seq, seq FROM jobqueue_delayed
         WHERE queue = :queue AND due <= :now AND :after_rank >= 0 AND rank = :after_rank
             AND (due, seq) > (:after_time, :after_seq)
         ORDER BY 2, 3 LIMIT :limit)
     UNION ALL
-    -- The due jobs of later ranks must be sorted.
+    -- Then come those of later ranks, which need a sort. It is skipped after the last rank.
     {first_entries(jobqueue_delayed, due,
         queue = :queue AND due <= :now AND rank > :after_rank AND :after_rank < {RANKS} - 1)}
     UNION ALL
@@ -165,10 +170,11 @@ WHERE b.queue = :queue AND b.group_name < ifnull(:group_name || char({LANE_SEPAR
 ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;
 
 -- fragment: dead_page(queue_condition)
--- The index is sorted by the reason why a job died. `reasons` finds the distinct ones, and each is
--- read separately, so that the jobs of other reasons cost nothing. :reason is one of them, 0 for
--- all, or REASON_ANY_FAILURE for all but cancellation. The sort key is negated to list the newest
--- job first.
+-- Lists dead jobs, newest first, which is why the sort key is negated. :reason selects why they
+-- died: one reason code, 0 for all, or REASON_ANY_FAILURE for all but cancellation.
+--
+-- The index is sorted by reason first. `reasons` therefore finds the distinct codes, and `keys`
+-- merges the newest jobs of each selected code. Jobs with other codes are never read.
 WITH RECURSIVE reasons (code) AS (
     SELECT min(reason) FROM jobqueue_job WHERE state = {DEAD} AND {queue_condition}
     UNION ALL

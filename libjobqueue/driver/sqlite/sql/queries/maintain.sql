@@ -2,8 +2,11 @@
 --
 -- Making due jobs ready (promotion), making the jobs of workers whose lease has expired ready again
 -- (rescue), and deleting expired data. :uptime is the time since the boot whose id is :boot.
+--
+-- `seq` is a job's primary key and `key` is a worker's. Names in braces are constants or fragments.
 
 -- name: next_due_times
+-- Returns when the next delay ends, and when the next retention of a finished job ends.
 SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
     (SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1);
 
@@ -26,6 +29,8 @@ jobqueue_delayed WHERE due <= :now ORDER BY due, seq LIMIT :limit
 EXISTS (SELECT 1 FROM jobqueue_job j WHERE j.seq = e.seq AND j.group_name IS NOT NULL)
 
 -- name: due_jobs_with_group
+-- A job that has a group, such as a customer, must pass the limits of that group before it is
+-- ready. The caller handles these jobs one by one, and promote_due skips them.
 -- params: now, limit
 SELECT seq FROM (SELECT seq FROM {due_entries}) e WHERE {has_group};
 
@@ -107,7 +112,9 @@ SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now;
 -- constant: QUEUE_UNUSED = -1
 
 -- name: check_queues
--- Marks unused queues for deletion, and schedules the next check of the others.
+-- Marks unused queues for deletion, and schedules the next check of the others. A queue is in use
+-- if it has a capacity, jobs or recent metrics, or (the last two lines of the condition) any state
+-- of limits, schedules or batches.
 -- params: now, next_check, limit
 UPDATE jobqueue_queue AS q SET check_at = CASE
     WHEN capacity IS NOT NULL

@@ -1,13 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserving jobs. reserve.c reads the first entries of jobqueue_ready and jobqueue_rescued, merges
--- them, and moves a prefix of each to jobqueue_reserved. A name in braces is a fragment, which is
--- inserted at build time. Rescued jobs were recovered from workers whose lease expired. `rank`
--- encodes the priority, and `seq` is the job's primary key. :nonce is a random number that
--- identifies the reservation. `deadline_base` is the time from which relative deadlines, such as
--- the expiry, count.
+-- Reserving jobs. Ready jobs have an entry in jobqueue_ready, or in jobqueue_rescued if they were
+-- recovered from a worker whose lease expired. Both tables are sorted by `rank` (the encoded
+-- priority), due time and `seq` (the job's primary key). In one transaction, reserve.c does this:
+--
+-- 1. It reads the first jobs of both tables (select_*), and merges them until it has enough.
+-- 2. It copies the entries that it took, a prefix of each table, to jobqueue_reserved (reserve_*).
+--    :nonce is a random number that the worker must present to acknowledge the jobs.
+-- 3. It deletes those entries (delete_*_prefix).
+--
+-- A name in braces is a constant or a fragment, which is inserted at build time.
 
 -- fragment: first_jobs(table)
+-- The columns must match COLUMN_* in reserve.c. CROSS JOIN only fixes the join order.
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.snoozes,
     j.snoozed_since, j.snoozed_for, j.fence, j.enqueued_at, j.deadline_base, j.suspensions,
@@ -61,7 +66,7 @@ WHERE queue = :queue AND NOT EXISTS (
         AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq))
 
 -- name: delete_stale_ready
--- Also deletes the entries that are in both tables.
+-- The OR extends the fragment's WHERE clause to the entries that are also in jobqueue_rescued.
 -- params: queue
 {delete_stale_entries(jobqueue_ready)} OR (queue = :queue AND (rank, available_at, seq) IN (
     SELECT r.rank, r.available_at, r.seq FROM jobqueue_rescued r WHERE r.queue = :queue));

@@ -5,8 +5,10 @@
 -- so some parameters are not used here.
 
 -- name: restore_job
--- Every waiting job gets the state LIVE. :unique_role says whether the job owns its unique key,
--- waits for it (a successor), or has released it.
+-- The column `state` only distinguishes DONE, DEAD and LIVE. The caller adds a LIVE job to the
+-- table of ready, delayed or blocked jobs. :unique_role says whether the job owns its unique key,
+-- waits for it (a successor), or has released it. A job without a key gets KEY_OWNED, the column's
+-- default.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
@@ -29,6 +31,7 @@ INSERT INTO jobqueue_job (
         ELSE {KEY_RELEASED} END);
 
 -- name: restore_entry
+-- Copies one event into the journal, the log from which limits and batches are updated.
 -- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
 INSERT INTO jobqueue_journal (queue, group_name, job_id, header, data, kind, old_admission,

@@ -10,6 +10,8 @@ EXISTS (SELECT 1 FROM sqlite_master WHERE type IN ('table', 'view') AND name = {
 SELECT {has_object('jobqueue_job')};
 
 -- name: get_schema_version
+-- compatible_version is the oldest schema version whose libraries can use this store. max() keeps
+-- the caller from mistaking a damaged, negative version for an error code.
 SELECT max(version, 0), compatible_version FROM jobqueue_schema_version;
 
 -- name: get_compatible_version

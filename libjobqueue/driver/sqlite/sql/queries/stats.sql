@@ -1,13 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Queue names, job counts and capacities. Rescued jobs were recovered from workers whose lease
--- expired. A successor is a job that waits for a reserved job to release its unique key.
+-- expired. A successor is a job that waits for a reserved job to release its unique key. Blocked
+-- jobs wait for the limits of their group, such as a customer.
+--
+-- `rank` is the priority as a sort key, from 0 to RANKS - 1, and `seq` is a job's primary key.
+-- Names in braces are constants or fragments (common.sql). {is_alive(w)} checks a worker's lease
+-- against :boot and :uptime.
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;
 
 -- name: deferred_queues
--- The queues with undelivered signals that were sent in an application's transaction.
+-- The queues with undelivered signals (messages to a job) that were sent in an application's
+-- transaction.
 SELECT name FROM jobqueue_queue WHERE id IN (
     SELECT queue FROM jobqueue_journal
     WHERE kind = {JOURNAL_MESSAGE} AND job_id IS NOT NULL);
@@ -68,6 +74,7 @@ WITH page AS (
 {page_summary};
 
 -- name: count_blocked_page
+-- :lane is the group_name of the previous page's last job.
 -- params: queue, limit, time, seq, rank, lane
 WITH page AS (
     SELECT group_name, rank, available_at, seq FROM jobqueue_blocked
@@ -76,7 +83,7 @@ WITH page AS (
 {page_summary};
 
 -- name: count_other_page
--- These jobs are few, so they form a single page.
+-- Counts rescued jobs, reserved jobs and successors. They are few, so they form a single page.
 -- params: queue
 SELECT (SELECT count(*) FROM jobqueue_rescued WHERE queue = :queue)
     + (SELECT count(*) FROM {queue_reservations})

@@ -3,8 +3,9 @@
 -- The undo log of the memory store, with which test helpers take back the pushes of a transaction
 -- that the application has rolled back (see undo.c).
 --
--- While jobqueue_undo_label has a row, triggers write the inverse of each change to jobqueue_undo.
--- An inverse compares all columns, so it leaves a row alone that has changed again since.
+-- A label is a number that identifies the writes to undo together. While jobqueue_undo_label holds
+-- one, triggers write the inverse of each change to jobqueue_undo. An inverse compares all columns,
+-- so it leaves a row alone that has changed again since.
 
 -- name: undo_has_log
 SELECT count(*) FROM sqlite_temp_master WHERE name = 'jobqueue_undo';
@@ -26,7 +27,8 @@ CREATE TEMP TABLE jobqueue_undo(label INTEGER NOT NULL, statement TEXT NOT NULL)
 --
 -- `logged` builds the lists of columns and values, `inverse` the statement in the third line, and
 -- the last SELECT the trigger around it. The log omits the rows that all producers share: those of
--- jobqueue_queue, and the keys of internal queues, whose names start with a control character.
+-- jobqueue_queue, and the keys of internal queues, whose names start with a control character and
+-- thus sort before a space.
 WITH logged AS (
     SELECT t.name,
         group_concat(c.name) AS columns,
@@ -64,6 +66,7 @@ FROM inverse;
 DELETE FROM jobqueue_undo_label;
 
 -- name: undo_set_label
+-- The label 0 inserts no row, so nothing is recorded.
 -- params: label
 INSERT INTO jobqueue_undo_label SELECT :label WHERE :label <> 0;
 
@@ -74,7 +77,8 @@ WHERE rowid = (SELECT max(rowid) FROM jobqueue_undo WHERE label = :label)
 RETURNING statement;
 
 -- name: undo_delete_orphans
--- A job may have become due, or have run, before its push was undone.
+-- Deletes the rows that refer to jobs that are gone or finished. The log misses them if a job
+-- became due or ran between its push and the undo, because those writes had no label.
 DELETE FROM jobqueue_ready WHERE seq NOT IN (SELECT seq FROM jobqueue_job WHERE state = {LIVE});
 DELETE FROM jobqueue_delayed WHERE seq NOT IN (SELECT seq FROM jobqueue_job WHERE state = {LIVE});
 DELETE FROM jobqueue_blocked WHERE seq NOT IN (SELECT seq FROM jobqueue_job WHERE state = {LIVE});

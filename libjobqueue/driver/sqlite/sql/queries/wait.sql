@@ -13,13 +13,14 @@ PRAGMA data_version;
 
 -- name: poll_queue
 -- Checks for work, the next due time, and the control version (a counter of pauses, restarts and
--- cancel requests). As one statement, it needs only one read transaction. Work is a ready job, or
--- with :include_rounds a reason to run the coordinator. next_round is the time of its next timer.
--- params: queue_name, include_rounds, now
+-- cancel requests). As one statement, it needs only one read transaction. Work is a ready job
+-- (including one rescued from a dead worker), or with :include_coordinator a reason to run the
+-- coordinator. next_round is the time of its next timer.
+-- params: queue_name, include_coordinator, now
 SELECT (
         SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
             OR EXISTS (SELECT 1 FROM jobqueue_rescued WHERE queue = q.id)
-            OR CASE WHEN :include_rounds AND NOT {is_claimed(q)} THEN
+            OR CASE WHEN :include_coordinator AND NOT {is_claimed(q)} THEN
                 q.wake_at BETWEEN 1 AND :now OR q.flags & {QUEUE_HAS_RUNNABLE} OR {has_journal(q)}
             ELSE false END
         FROM jobqueue_queue q WHERE q.name = :queue_name
@@ -28,7 +29,7 @@ SELECT (
     {control_version},
     (
         SELECT q.wake_at FROM jobqueue_queue q
-        WHERE :include_rounds AND q.name = :queue_name AND q.wake_at > :now
+        WHERE :include_coordinator AND q.name = :queue_name AND q.wake_at > :now
     ) AS next_round;
 
 -- fragment: queues_in(table)
@@ -41,11 +42,13 @@ in_{table} (id) AS (
     FROM in_{table} previous WHERE previous.id IS NOT NULL)
 
 -- fragment: claimed_for
+-- The milliseconds until another worker's claim on the queue q ends, or 0.
 CASE WHEN {is_claimed(q)} THEN q.claimed_until - :now ELSE 0 END
 
 -- fragment: round_at
--- When the queue needs a round: long ago if it has the flag QUEUE_HAS_RUNNABLE (1), and otherwise
--- at its timer. This must be exactly the expression of the index jobqueue_queue_round.
+-- The time at which the queue needs a round, or 0 for never. `flags & 1` tests QUEUE_HAS_RUNNABLE,
+-- and the timestamp 1 means that the round is due already. This must be exactly the expression of
+-- the index jobqueue_queue_round.
 CASE WHEN flags & 1 THEN 1 ELSE wake_at END
 
 -- name: find_work
