@@ -242,4 +242,4 @@ class Trial(Operator):
             for id in self.queue.push_many(("mail", spec, {**options, "unique": k}) for k in KEYS):
                 if isinstance(id, Exception):
                     self.ledger.report(check, repr(id))
-            self.queue.cancel(queue=queue)
+            Queue.cancel(self.queue, queue=queue)  # a negative control may replace the method

@@ -191,7 +191,7 @@ static void test_rejects_invalid_store_settings(void **state)
     expect_config_error("sqlite:q.db?BUSY_TIMEOUT=-1",
                         "unknown option \"BUSY_TIMEOUT\" (allowed: ");
     expect_config_error("sqlite:q.db?READ_TIMOUT=-1", "did you mean \"read_timeout\"?");
-    expect_config_error("sqlite:q.db?cap=-1", "did you mean \"capacity\"?");
+    expect_config_error("sqlite:q.db?max_pay=-1", "did you mean \"max_payload\"?");
     expect_config_error("sqlite:q.db?MIGRATE=0", "did you mean \"migrate\"?");
 }
 
