@@ -34,7 +34,7 @@ static char *find_in_array(zend_string *array_name, const char *name, const char
 char *php_jobq_environment_get(const char *name)
 {
     char *process_value = getenv(name);
-    const bool is_from_command = JQG(dsn_selected) && strcmp(name, "JOBQUEUE_DSN") == 0;
+    const bool is_from_command = JQG(dsn_is_from_command) && strcmp(name, "JOBQUEUE_DSN") == 0;
     const bool is_from_putenv =
         process_value && zend_hash_str_exists(&BG(putenv_ht), name, strlen(name));
     if ((is_from_putenv || is_from_command) && process_value && *process_value) {

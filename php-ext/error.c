@@ -11,7 +11,7 @@
 static const struct {
     int code;
     zend_class_entry **ce;
-    const char *subject; /* the property that receives jobq_error_subject() */
+    const char *subject; /* the property for what the error is about, such as a job's id */
 } error_classes[] = {
     {JOBQ_ECONNECT, &php_jobq_ce_store_error, NULL},
     {JOBQ_EIO, &php_jobq_ce_store_error, NULL},
@@ -32,6 +32,7 @@ static const struct {
     {JOBQ_EPENDING, &php_jobq_ce_wait_timeout, "id"},
 };
 
+/* Returns the exception class for the error, and its `subject` property or NULL. */
 static zend_class_entry *class_of(const jobq_error *err, const char **subject_out)
 {
     int code = jobq_error_code(err);
@@ -67,6 +68,7 @@ void php_jobq_set_error_code(zend_object *exception, const char *error_code)
     }
 }
 
+/* Creates the exception for `err`, or for the library's last error if `err` is NULL. */
 void php_jobq_error_make(zval *out, const jobq_error *err)
 {
     const char *subject;
@@ -88,7 +90,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
         }
         zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), value);
     }
-    if (ce == php_jobq_ce_queue_full) {
+    if (ce == php_jobq_ce_queue_full) { /* this error has the capacity as its native code */
         zend_update_property_long(ce, Z_OBJ_P(out), ZEND_STRL("capacity"),
                                   (zend_long)jobq_error_native(err));
     }
@@ -140,6 +142,7 @@ zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, c
     return FAILURE;
 }
 
+/* Throws JobTimeout or JobStop into a running handler. Does nothing for JOBQ_INTERRUPT_NONE. */
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
@@ -174,7 +177,7 @@ zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject
     return FAILURE;
 }
 
-void php_jobq_error_take(zval *out)
+void php_jobq_catch(zval *out)
 {
     zend_object *thrown = EG(exception);
     GC_ADDREF(thrown);

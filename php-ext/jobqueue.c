@@ -35,6 +35,8 @@ ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
 static void (*previous_interrupt)(zend_execute_data *execute_data);
 
+/* Returns whether this is one of PHP's uncatchable exceptions. An "unwind exit" implements exit().
+ * A "graceful exit" ends a fiber, or the handler of a job that is suspended until later. */
 static bool is_exit(zend_object *exception)
 {
     return exception && (zend_is_unwind_exit(exception) || zend_is_graceful_exit(exception));
@@ -70,15 +72,15 @@ static void call_despite_exception(void (*function)(zend_execute_data *), zend_e
 static void interrupt_job(zend_execute_data *frame)
 {
     (void)frame;
-    php_jobq_attempt_interrupt(JQG(attempt));
+    php_jobq_throw_if_interrupted(JQG(attempt));
 }
 
 /* The VM calls this after a signal, between two opcodes of user code. It never runs asynchronously
  * inside the extension.
  *
- * The previous hook is pcntl's, which runs the application's signal handlers. It discards signals
- * while an exception propagates, so a framework's worker would miss a SIGTERM that arrives during a
- * store call that ends in an exception or suspends the job. */
+ * It first calls the hook that it has replaced. That is pcntl's, which runs the application's
+ * signal handlers. pcntl discards signals while an exception propagates, so the exception is set
+ * aside. Otherwise a framework's worker would miss a SIGTERM during a call that then throws. */
 static void interrupt_vm(zend_execute_data *frame)
 {
     const bool script_is_exiting = EG(exception) && zend_is_unwind_exit(EG(exception));
@@ -90,8 +92,8 @@ static void interrupt_vm(zend_execute_data *frame)
     }
 }
 
-/* The dynamic loader may find a different libjobqueue than the build used, for example in
- * /usr/local/lib. */
+/* Warns and returns true if the loaded libjobqueue has an incompatible version. The dynamic loader
+ * may find a different one than the build used, for example in /usr/local/lib. */
 static bool library_is_incompatible(void)
 {
     Dl_info library = {0};
@@ -194,7 +196,7 @@ static PHP_RSHUTDOWN_FUNCTION(jobqueue)
         jobq_console_loaded(ZSTR_VAL(PG(last_error_file)), ZSTR_LEN(PG(last_error_file)));
     }
     if (php_jobq_is_last_error_fatal()) {
-        php_jobq_jobs_record_fatal();
+        php_jobq_reserved_jobs_report_crash();
     }
     JQG(attempt) = NULL;
     php_jobq_queues_replace(NULL, NULL, NULL);

@@ -33,6 +33,8 @@ static bool read_interval(zval *value, double *seconds_out)
     return ok;
 }
 
+/* Lets a method take a DateInterval where it expects seconds, by replacing the argument at
+ * `position` (from 1) before the arguments are parsed. */
 void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position)
 {
     double seconds;
@@ -44,8 +46,8 @@ void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position
     }
 }
 
-/* Describes a PHP value in the library's terms. A string is borrowed, and a list has only its
- * size. */
+/* Converts a PHP value to a token, the library's tagged union of values. A string is borrowed. A
+ * list has only its size, and the caller passes its elements separately. */
 static jobq_token token_of(zval *value)
 {
     int64_t seconds;
@@ -74,15 +76,17 @@ static jobq_token token_of(zval *value)
     if (read_interval(value, &duration)) {
         return (jobq_token){.kind = JOBQ_DOUBLE, .as.number = duration};
     }
-    return (jobq_token){.kind = JOBQ_MAP}; /* which no option accepts */
+    return (jobq_token){.kind = JOBQ_MAP}; /* no option is a map, so this gives a type error */
 }
 
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
 {
-    const char *expected;
+    const char *expected; /* the library sets this only for a wrong type, as in "a number" */
     ZVAL_DEREF(value);
     jobq_token token = token_of(value);
-    if (Z_TYPE_P(value) == IS_OBJECT && token.kind == JOBQ_DOUBLE && strcmp(name, "at") == 0) {
+    const bool is_interval = Z_TYPE_P(value) == IS_OBJECT && token.kind == JOBQ_DOUBLE;
+    /* The option `at` would take the interval's seconds for a Unix time. */
+    if (is_interval && strcmp(name, "at") == 0) {
         return php_jobq_throw_type("at: expected a time, got a DateInterval; use delay");
     }
 
@@ -133,6 +137,8 @@ static zend_result set_all(jobq_conf *conf, HashTable *options, const char *exce
     return SUCCESS;
 }
 
+/* Builds an option set from `options` (may be NULL), without the option named `except` (may be
+ * NULL). Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
 {
     jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
@@ -157,7 +163,7 @@ jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval 
     return conf;
 }
 
-zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
+zend_result php_jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 {
     return php_jobq_check(jobq_seconds_to_ms(seconds, name, ms_out));
 }
@@ -183,7 +189,9 @@ zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const 
     return SUCCESS;
 }
 
-zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list)
+/* Reads queue names from `comma_list`, such as "high, low", or from `list` if that is NULL. */
+zend_result php_jobq_queue_names_read(php_jobq_names *names, HashTable *list,
+                                      zend_string *comma_list)
 {
     zval parts, *part;
     array_init(&parts);

@@ -2,7 +2,16 @@
  *
  * Internal declarations of the PHP extension. classes/ implements the PHP classes, codec/ converts
  * between PHP values and the library's types, and worker/ runs user code for the worker. "The
- * library" is libjobqueue, and doc/reference/glossary.md defines its terms.
+ * library" is libjobqueue. These terms recur:
+ *
+ *     message  a job that is about to be pushed
+ *     attempt  one execution of a job. To settle the job is to store the attempt's outcome.
+ *     dead     failed permanently. The handler's failure hook, such as failed(), then runs.
+ *     flow     a chain, batch or graph of jobs, which are its members
+ *     view     the result of Queue::using(), which pushes through the application's connection
+ *     step     a part of a handler whose result is stored (Job::step()). It can suspend the job
+ *              until later, and can have an undo, which reverses it if the job fails.
+ *     child    a process that the worker's master starts to run jobs. An inline worker has none.
  *
  * All files use these parts of PHP's C interface:
  *
@@ -58,14 +67,15 @@ static inline php_jobq_path php_jobq_subpath(const php_jobq_path *parent, zend_s
 
 /* The extension's global variables, one set per thread. JQG(name) accesses them. */
 ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
-php_jobq_attempt *attempt; /* the running attempt, or NULL */
-jobq_reader *reader;       /* shared, because decoding is never re-entered */
-struct php_jobq_queue *queues;
+php_jobq_attempt *attempt;          /* the running attempt, or NULL */
+jobq_reader *reader;                /* shared, because decoding is never re-entered */
+struct php_jobq_queue *queues;      /* the list of all Queue objects */
 jobq_connection_cache *connections; /* persistent connections; outlives the request */
 bool worker_running;                /* only one worker may run per process */
-bool dsn_selected;                  /* "work CONNECTION" has set $JOBQUEUE_DSN */
+bool dsn_is_from_command;           /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
-/* The arguments of QueueInternals::replaceAll(), if they are objects. */
+/* Objects only in an application's tests (QueueInternals::replaceAll()): the Queue that replaces
+ * all others, the closure that runs its jobs, and the helper that imitates transactions. */
 zval test_queue, run_test_jobs, test_transactions;
 zend_string *secret_keys; /* the argument of Secret::useKeys() */
 uint32_t files_reported;  /* included files already reported to `work --reload` */
@@ -124,9 +134,9 @@ typedef struct php_jobq_queue {
 } php_jobq_queue;
 
 typedef struct {
-    zval callable;            /* a callable, or the name of a class or container service */
-    zval failed;              /* the failure hook, or undefined */
-    zend_class_entry *as_job; /* the #[AsJob] class to build from the payload, or NULL */
+    zval callable;               /* a callable, or the name of a class or container service */
+    zval failed;                 /* the failure hook, or undefined */
+    zend_class_entry *job_class; /* the #[AsJob] class that handles its own jobs, or NULL */
 } php_jobq_handler;
 
 typedef struct {
@@ -138,12 +148,11 @@ typedef struct {
     zval pools;           /* from php_jobq_pools_read, or undefined */
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
     zval output_callable; /* the output callable of the current run */
-    /* muted: the output callable must not be called. output_fatal: that callable had a fatal error,
-     * so the process ends as soon as the library returns. */
-    bool muted, output_fatal;
-    int exit_status;            /* status that user code passed to exit() in inline mode */
-    bool child;                 /* this process is a child of the master */
-    uint32_t started_listeners; /* the listeners of child.started that have succeeded */
+    bool output_muted;    /* that callable must no longer be called */
+    bool output_fatal;    /* it had a fatal error, so the process ends when the library returns */
+    int exit_status;      /* status that user code passed to exit() in inline mode */
+    bool child;           /* this process is a child of the master */
+    uint32_t started_listeners; /* how many listeners of child.started have succeeded */
     bool runs_jobs;             /* this process is a child, or is in an inline run */
     struct php_jobq_connection *connections; /* from addConnection(); see worker/transaction.c */
     zend_object std;
@@ -156,9 +165,9 @@ enum { PHP_JOBQ_HANDLER, PHP_JOBQ_RESERVED, PHP_JOBQ_EVENT };
 typedef struct {
     jobq_job *job; /* NULL once it has ended */
     int kind;
-    bool decided; /* release, fail or delete was called */
-    bool lost;    /* RESERVED: the lease was lost */
-    jobq_outcome decision;
+    bool is_outcome_set; /* by release(), fail() or delete(), or because the handler has ended */
+    bool lost;           /* RESERVED: the lease was lost */
+    jobq_outcome outcome;
     int64_t delay_ms;
     zval on_interrupt;        /* the callback of JobInternals::onInterrupt(), or undefined */
     zval defers;              /* list of callables, or undefined */
@@ -166,7 +175,7 @@ typedef struct {
     zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
     zval step_guard;          /* the callback of JobInternals::guardSteps(), or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
-    unsigned boundaries;      /* active calls that will stop the unwinding of a suspension */
+    unsigned boundaries;      /* calls on the stack at which a suspension stops unwinding it */
     bool has_unwound;         /* a step has ended this run */
     zend_object std;
 } php_jobq_job;
@@ -243,19 +252,19 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
-/* Return the native part of the object. Throw and return NULL if its constructor was not called.
- * After QueueInternals::replaceAll(), a Queue stands for the test's queue. */
+/* Returns the C struct of the Queue on which a method acts: the object, the parent of a view, or
+ * the test's Queue. Throws and returns NULL if its constructor was not called. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* The same for the push methods, which use a view instead of its parent. */
-php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
+php_jobq_queue *php_jobq_queue_get_for_push(zval *object);
 /* Tells a view whether its connection is in a transaction. Returns false after an exception. */
-bool php_jobq_view_check_transaction(php_jobq_queue *view);
+bool php_jobq_view_sync_transaction(php_jobq_queue *view);
 /* Returns the parent of a view, and otherwise `queue`. */
 static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
 {
     return Z_ISUNDEF(queue->parent) ? queue : php_jobq_queue_from(Z_OBJ(queue->parent));
 }
-php_jobq_worker *php_jobq_worker_get(zval *object);
+php_jobq_worker *php_jobq_worker_get(zval *object); /* NULL after throwing */
 /* Returns whether QueueInternals::replaceAll() has put another queue in the place of this one. */
 static inline bool php_jobq_queue_is_replaced(php_jobq_queue *queue)
 {
@@ -279,19 +288,20 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Updates the integer properties, some of which a step resets. */
 void php_jobq_job_read_counters(php_jobq_job *job);
-/* Gives up with the recorded error. If undos are pending, listeners then see a suspension. */
+/* Announces that the job will fail permanently with its last error. If undos are pending, it is
+ * suspended so that they run first. */
 void php_jobq_give_up(jobq_job *job, jobq_outcome outcome);
-/* Throws JobUndone or UndoFailed if jobq_job_check_undos says that the job must fail. */
-void php_jobq_check_undos(jobq_job *job);
+/* Throws JobUndone if the job's last undo has run, or UndoFailed if they cannot be completed. */
+void php_jobq_throw_if_undos_ended(jobq_job *job);
 /* Decrements job->boundaries, and stops the unwinding if a step of this job has started it. */
 void php_jobq_job_leave_boundary(php_jobq_job *job);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
 /* Settles the open jobs of Queue::reserve() as crashed, with the last error of PHP. */
-void php_jobq_jobs_record_fatal(void);
+void php_jobq_reserved_jobs_report_crash(void);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
-void php_jobq_recorded_make(zval *out, const jobq_info *info);
+void php_jobq_recorded_exception_make(zval *out, const jobq_info *info);
 /* `job` and `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data);
@@ -327,7 +337,7 @@ void php_jobq_throw_lease_lost(void);
 /* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject);
 /* Moves the pending exception into `out` and clears it. */
-void php_jobq_error_take(zval *out);
+void php_jobq_catch(zval *out);
 void php_jobq_set_error_code(zend_object *exception, const char *error_code);
 /* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
@@ -347,7 +357,7 @@ jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
  * which end with NULL. */
 jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
-zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out);
+zend_result php_jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out);
 /* Replaces the argument at `position` (from 1) by its seconds if it is a DateInterval. Call it
  * before the arguments are parsed. */
 void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position);
@@ -375,7 +385,8 @@ typedef struct {
 /* Reads a list of C strings, which then ends with NULL. `argument` is the name used in errors. */
 zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument);
 /* Reads queue names from a comma-separated string or a list of strings. */
-zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list);
+zend_result php_jobq_queue_names_read(php_jobq_names *names, HashTable *list,
+                                      zend_string *comma_list);
 void php_jobq_names_free(php_jobq_names *names);
 /* Calls `visit` for each element of an array or Traversable, until an exception is pending. */
 typedef void (*php_jobq_visitor)(void *state, zval *key, zval *item);
@@ -393,7 +404,7 @@ bool php_jobq_check_item(zval *item);
 /* Fills a message from such an item. */
 zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
 /* Sets a push option, including context and guard. */
-zend_result php_jobq_message_option(jobq_message *message, const char *name, zval *value);
+zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
 /* Fires job.pushed for the members that the flow has stored since the last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
@@ -425,7 +436,7 @@ enum {
     PHP_JOBQ_AS_TIMEZONE,
     PHP_JOBQ_AS_MISSED,
     PHP_JOBQ_AS_OVERLAP,
-    PHP_JOBQ_AS_FIELDS
+    PHP_JOBQ_AS_FIELD_COUNT
 };
 
 /* An AsJob object. The constants above are the indexes of its properties. */
@@ -440,8 +451,8 @@ bool php_jobq_is_job_class(const zend_class_entry *ce);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute);
 /* Declares the schedule of a job class with the worker, if its attribute has one. */
-zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    php_jobq_as_job *attribute);
+zend_result php_jobq_as_job_declare_schedule(jobq_worker *worker, const zend_class_entry *ce,
+                                             php_jobq_as_job *attribute);
 /* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
 zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
 /* Constructs an object. The keys of `arguments` (may be NULL) are positions or names. The caller
@@ -481,16 +492,21 @@ typedef struct {
     zend_attribute *array_of;               /* or NULL */
 } php_jobq_declared;
 
-/* Which objects may be stored where no class is declared. A payload takes all that the encoder
- * does. A step's value takes those that are decoded as the same class, which depends on `maps`. */
-typedef enum { PHP_JOBQ_AS_PAYLOAD, PHP_JOBQ_EXACT, PHP_JOBQ_EXACT_WITH_STDCLASS } php_jobq_untyped;
+/* Which objects may be stored where no class is declared. */
+typedef enum {
+    PHP_JOBQ_ANY_ENCODABLE,       /* all that the encoder takes; for payloads and results of jobs */
+    PHP_JOBQ_LOSSLESS,            /* only those that are decoded as the same class; for steps */
+    PHP_JOBQ_LOSSLESS_OR_STDCLASS /* also stdClass, if the handler has maps decoded as objects */
+} php_jobq_object_policy;
 
 /* Convert a value to and from what is encoded. The caller frees `out`, also after a failure. */
 zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
-                             const php_jobq_path *location, zval *out, php_jobq_untyped untyped);
+                             const php_jobq_path *location, zval *out,
+                             php_jobq_object_policy policy);
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out);
-/* `function` may be NULL, which declares nothing. */
+/* Returns the function's declared return type. It is unset if there is none or `function` is
+ * NULL. */
 php_jobq_declared php_jobq_return_type(const zend_function *function,
                                        zend_class_entry *called_scope);
 /* The return type of a job class's own handler if it names a class. `ce` may be NULL. */
@@ -514,10 +530,8 @@ bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *v
 /* Returns the class in the type through which the object can be rebuilt, or NULL. */
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object);
-/* Returns the class to build from a stored value, or NULL. In a union type, the first class that
- * fits the value wins: an enum that has this case, or a value object that has these keys. If none
- * fits, returns the first class that is stored as the same PHP type (such as string or array), so
- * that the error can say what is wrong with the value. */
+/* Returns the class in the type that fits a decoded value best, or NULL if no object is to be
+ * built. */
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value);
 /* Throws a PayloadException that names the parameter and both types, and returns FAILURE. */
 zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
@@ -541,8 +555,8 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
 /* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of
- * a job class, if `as_job` is one, is converted by its return type. */
-void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result);
+ * a job class, if `job_class` is one, is converted by its return type. */
+void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result);
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
@@ -576,8 +590,8 @@ zend_result php_jobq_placeholders(zend_string *style, int *out);
 
 /* ---- codec/fields.c -------------------------------------------------------------------------- */
 
-/* Converts a document to a PHP value, and frees it. If a value in it cannot be decoded, this throws
- * but still sets `out`. */
+/* Converts a document (the library's structured result of a method such as stats()) to a PHP value,
+ * and frees it. If a value in it cannot be decoded, this throws but still sets `out`. */
 void php_jobq_document_read(zval *out, jobq_document *document);
 
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */
@@ -600,7 +614,7 @@ enum { PHP_JOBQ_FATAL_EXIT_STATUS = 255 }; /* PHP's own exit status after a fata
 
 /* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
 php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument);
-/* The same, but calls php_jobq_fatal() instead of returning FATAL. */
+/* The same, but calls php_jobq_exit_after_fatal() instead of returning FATAL. */
 php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
                                           void *argument);
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
@@ -608,14 +622,14 @@ void php_jobq_method_callable(zval *out, zval *object, const char *method);
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
 /* Returns the function behind a callable, or NULL for __call() and for other values. */
 const zend_function *php_jobq_function_of(zval *callable);
-/* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
+/* Throws a TypeError and returns FAILURE if the function (may be NULL) contains yield. */
 zend_result php_jobq_reject_generator(const zend_function *function);
 /* Formats the last PHP error into a buffer without allocating memory. */
 size_t php_jobq_last_error(char *out, size_t size);
 bool php_jobq_is_last_error_fatal(void);
 /* Writes the pending exception to PHP's error log and clears it. */
-void php_jobq_report_exception(const char *source);
-void php_jobq_report(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+void php_jobq_catch_and_log(const char *source);
+void php_jobq_log(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 /* Flushes the output and exits without running PHP's shutdown sequence. */
 ZEND_COLD void php_jobq_exit_process(int status);
 void php_jobq_end_output(void);
@@ -631,12 +645,13 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name)
                : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * An exception from job.processing, looping or child.started ends the calls, and THREW is returned.
- * The first stays pending, and the other two make the worker back off. Other exceptions are
- * logged. `job`, `queue` and `data` may be NULL. Releases `data`, and does not return FATAL. */
+ * Exceptions are logged, except for three events, for which they end the calls and THREW is
+ * returned. For job.processing, the exception stays pending. For looping and child.started, it is
+ * cleared and the process backs off. `job`, `queue` and `data` may be NULL. Releases `data`, and
+ * does not return FATAL. */
 php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
                                    const char *queue, size_t queue_n, zval *data);
-/* Calls jobq_worker_back_off() with a description of the exception. */
+/* Makes this process take no jobs for a while. Returns true for the first failure of an outage. */
 bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception);
 /* Calls the listeners of job.pushed, and logs their exceptions. Releases `data`. */
 void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *data);
@@ -648,21 +663,22 @@ struct php_jobq_attempt {
     jobq_job *job;
     zval object; /* the Job */
     zval payload;
-    zval spec;    /* as registered or from the resolver: callable, object, or class name */
-    zval handler; /* the callable built from `spec` */
-    zend_class_entry *as_job;   /* build the handler's object from the payload */
-    int decode_rc;              /* return code of php_jobq_decode() */
-    bool has_handler, mismatch; /* mismatch: the payload does not match the constructor */
+    zval given_handler; /* as registered or from the resolver: callable, object, or class name */
+    zval handler;       /* the callable built from `given_handler` */
+    zend_class_entry *job_class; /* build the handler's object from the payload */
+    int decode_rc;               /* return code of php_jobq_decode() */
+    bool has_handler;            /* a handler was found and may run now */
+    bool payload_mismatch;       /* the payload does not fit the job class's constructor */
     bool settled;
-    int interrupt; /* the JOBQ_INTERRUPT_* that the attempt received */
-    bool exited;   /* user code called exit() */
-    bool decided;  /* release(), fail() or delete() set the outcome */
+    int interrupt;       /* the JOBQ_INTERRUPT_* that the attempt received */
+    bool exited;         /* user code called exit() */
+    bool is_outcome_set; /* release(), fail() or delete() set the outcome */
     jobq_outcome outcome;
     int64_t delay_ms;
-    zval exception; /* thrown by the handler; passed to listeners */
-    int output_level;
-    zend_long time_limit; /* max_execution_time before the job */
-    php_jobq_attempt *outer;
+    zval exception;          /* thrown by the handler; passed to listeners */
+    int output_level;        /* ob_get_level() before the job */
+    zend_long time_limit;    /* max_execution_time before the job */
+    php_jobq_attempt *outer; /* the previous value of JQG(attempt) */
 };
 
 /* Sets `out` to the resolver's entry, or to null. A `required` one is requested without has(), so
@@ -672,13 +688,13 @@ zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, b
 /* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
  * May throw. */
 void php_jobq_handler_find(void *attempt);
-/* Builds `handler` from `spec`, instantiating a handler class or job class if necessary. */
+/* Builds `handler` from `given_handler`, and instantiates a class if necessary. */
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */
 void php_jobq_handler_run(php_jobq_attempt *attempt);
 /* Calls the middleware at `position`, or the handler after the last middleware. */
-zend_result php_jobq_chain_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
-                               zval *result);
+zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                                    zval *result);
 /* The closure given to a middleware as its $next. */
 void php_jobq_next_make(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload);
 /* Returns what that $next last returned, or null. The value is borrowed. */
@@ -690,20 +706,20 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
-/* Calls php_jobq_handler_find() as a protected call, and tests the named connections. Returns
- * whether a handler may run. */
-bool php_jobq_attempt_find_handler(php_jobq_attempt *attempt);
+/* Calls php_jobq_handler_find() as a protected call, and pings the connections of
+ * Worker::addConnection(). Returns whether a handler may run. */
+bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
  * suspension overrides every other outcome. */
-void php_jobq_attempt_resolve(php_jobq_attempt *attempt);
+void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
 /* begin initializes an attempt. finish frees its values and settles the job. */
 void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
-/* Called by the VM between two instructions of user code. */
-void php_jobq_attempt_interrupt(php_jobq_attempt *attempt);
+/* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
+void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
 /* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it.
  * `attempt` is NULL outside a worker. */
 bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown);
@@ -715,9 +731,9 @@ typedef struct {
 php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job /* or NULL */);
 void php_jobq_error_text_free(php_jobq_error_text *text);
 /* Set the job's last error. They run no user code. */
-void php_jobq_record_exception(jobq_job *job, zend_object *exception);
-void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n);
-void php_jobq_record_payload_error(jobq_job *job); /* from the library's last error */
+void php_jobq_set_job_exception(jobq_job *job, zend_object *exception);
+void php_jobq_set_job_error(jobq_job *job, const char *class_name, const char *message, size_t n);
+void php_jobq_set_job_payload_error(jobq_job *job); /* from the library's last error */
 
 /* ---- worker/arguments.c ---------------------------------------------------------------------- */
 
@@ -733,19 +749,20 @@ zend_result php_jobq_call_with_services(php_jobq_attempt *attempt, zval *callabl
 /* Adds a connection to those that the functions below check. They all may run user code. */
 zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db);
 void php_jobq_connections_free(php_jobq_worker *worker);
-/* Returns false and gives up the process if a connection is lost. */
+/* Returns false if a connection is lost. This process then runs no more jobs. */
 bool php_jobq_connections_ping(php_jobq_worker *worker);
 /* Sets worker->runs_jobs, and notes the transactions that are open already, such as a test's. They
  * are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);
-/* Returns the name of a connection in any other explicit transaction, or NULL. May throw. */
+/* Returns the name of a connection on which user code has explicitly begun a transaction since
+ * then, or NULL. May throw. */
 const char *php_jobq_transactions_find_open(const php_jobq_worker *worker);
-/* Rolls back all other transactions, and gives up the process if that fails. Returns the name of a
- * connection whose transaction was explicit or could not be rolled back, or NULL. `after_job` is
- * false after a listener, which may turn off autocommit without ending the child. */
+/* Rolls back the transactions that user code has left open. If that fails, this process runs no
+ * more jobs. Returns the name of a connection whose transaction was explicit or could not be rolled
+ * back, or NULL. With `after_job`, the process is also replaced if autocommit was turned off. */
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job);
 /* Logs and releases the result of the function above. The line starts with `source` and `id`. */
-void php_jobq_transactions_report(zend_string *name, const char *source, const char *id);
+void php_jobq_transactions_log_rollback(zend_string *name, const char *source, const char *id);
 
 /* ---- worker/signals.c ------------------------------------------------------------------------ */
 
@@ -801,14 +818,14 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
 zend_result php_jobq_install_hooks(jobq_worker *worker);
 /* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
-ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker);
+ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker);
 
 /* ---- worker/opcache.c ------------------------------------------------------------------------ */
 
 /* While PHP starts: turns OPcache on in a worker, unless the user has set opcache.enable_cli. */
 void php_jobq_opcache_enable(void);
 /* Before a job: lets OPcache store the files that were written at least two seconds ago. */
-void php_jobq_opcache_admit_new_files(void);
+void php_jobq_opcache_allow_new_files(void);
 
 /* ---- worker/reload.c ------------------------------------------------------------------------- */
 

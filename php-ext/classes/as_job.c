@@ -18,30 +18,33 @@
 
 static zend_class_entry *as_job_ce;
 
-static const char *const field_names[PHP_JOBQ_AS_FIELDS] = {
+/* The attribute's parameters, in order. The constants PHP_JOBQ_AS_* index both this array and the
+ * properties of an AsJob object. PHP_JOBQ_AS(attribute, NAME) reads one such property. */
+static const char *const field_names[PHP_JOBQ_AS_FIELD_COUNT] = {
     "name",    "queue",  "tries", "timeout", "backoff", "priority", "delay",  "expires",
     "version", "unique", "group", "cron",    "every",   "timezone", "missed", "overlap"};
 
-/* These options are stored with the job. The others are read when it runs. */
-static const int fixed_at_push[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
-                                    PHP_JOBQ_AS_EXPIRES, PHP_JOBQ_AS_VERSION};
+/* These options are copied to the job when it is pushed. The worker reads tries, timeout and
+ * backoff from its own copy of the class. */
+static const int push_fields[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
+                                  PHP_JOBQ_AS_EXPIRES, PHP_JOBQ_AS_VERSION};
 
 /* The arguments are type-checked when they are assigned to the typed properties. */
 ZEND_METHOD(JobQueue_AsJob, __construct)
 {
     zval *arguments = ZEND_CALL_ARG(execute_data, 1);
     uint32_t n = ZEND_NUM_ARGS();
-    if (n < 1 || n > PHP_JOBQ_AS_FIELDS) {
-        zend_wrong_parameters_count_error(1, PHP_JOBQ_AS_FIELDS);
+    if (n < 1 || n > PHP_JOBQ_AS_FIELD_COUNT) {
+        zend_wrong_parameters_count_error(1, PHP_JOBQ_AS_FIELD_COUNT);
         RETURN_THROWS();
     }
-    for (uint32_t i = 0; i < PHP_JOBQ_AS_FIELDS && !EG(exception); i++) {
-        zval missing;
-        ZVAL_NULL(&missing);
+    for (uint32_t i = 0; i < PHP_JOBQ_AS_FIELD_COUNT && !EG(exception); i++) {
+        zval default_value;
+        ZVAL_NULL(&default_value);
         if (i == PHP_JOBQ_AS_VERSION) {
-            ZVAL_LONG(&missing, 1);
+            ZVAL_LONG(&default_value, 1);
         }
-        zval *value = i < n ? arguments + i : &missing;
+        zval *value = i < n ? arguments + i : &default_value;
         zend_update_property(as_job_ce, Z_OBJ_P(ZEND_THIS), field_names[i], strlen(field_names[i]),
                              value);
     }
@@ -77,6 +80,7 @@ bool php_jobq_is_job_class(const zend_class_entry *ce)
     return ce && find_attribute(ce);
 }
 
+/* Returns the class's AsJob object, which is cached for the request, or NULL after throwing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 {
     zval object;
@@ -130,14 +134,15 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* Sets the option `unique` or `group` from the argument that the attribute names. A unique key is
- * "NAME:VALUE", so that equal values of different job types do not collide. A group is
- * "PARAMETER:VALUE", so that different job types of one tenant share it. */
+/* Sets the option `unique` or `group` from the constructor argument that the attribute names. For
+ * the job "mail.send" with $userId = 7, `unique: 'userId'` gives the key "mail.send:7", so that
+ * different job types do not collide. `group: 'userId'` gives "userId:7", so that all jobs of that
+ * user are in one group. */
 static zend_result set_from_argument(jobq_message *message, const zend_class_entry *ce,
                                      php_jobq_as_job *attribute, int field, const zval *payload)
 {
     const zval *parameter = OBJ_PROP_NUM(attribute, field);
-    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
+    const zval *prefix = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
@@ -153,7 +158,7 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
     }
 
     zend_string *string = zval_get_string(value);
-    zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
+    zend_string *key = zend_string_concat3(Z_STRVAL_P(prefix), Z_STRLEN_P(prefix), ":", 1,
                                            ZSTR_VAL(string), ZSTR_LEN(string));
     int rc = jobq_conf_set(jobq_message_options(message), field_names[field], ZSTR_VAL(key),
                            ZSTR_LEN(key));
@@ -169,8 +174,8 @@ static zend_result fill_message(jobq_message *message, const zend_class_entry *c
     if (jobq_message_set_name(message, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
         return php_jobq_throw_last();
     }
-    if (set_options(jobq_message_options(message), attribute, fixed_at_push,
-                    JOBQ_ARRAY_LENGTH(fixed_at_push)) == FAILURE ||
+    if (set_options(jobq_message_options(message), attribute, push_fields,
+                    JOBQ_ARRAY_LENGTH(push_fields)) == FAILURE ||
         set_from_argument(message, ce, attribute, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
         set_from_argument(message, ce, attribute, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
         return FAILURE;
@@ -183,13 +188,14 @@ static zend_result fill_message(jobq_message *message, const zend_class_entry *c
 static zend_result hide_sensitive_arguments(jobq_message *message, zend_object *object)
 {
     const zend_class_entry *ce = object->ce;
-    const bool has_marks = php_jobq_is_sensitive_class(ce);
+    const bool has_sensitive_parameter = php_jobq_is_sensitive_class(ce);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
         const php_jobq_declared declared = php_jobq_parameter(ce, i);
         zend_string *name = declared.parameter;
         const zend_property_info *info = zend_hash_find_ptr(&declared.scope->properties_info, name);
-        const bool is_sensitive = (has_marks && php_jobq_is_sensitive_parameter(ce, name)) ||
-                                  php_jobq_contains_sensitive(OBJ_PROP(object, info->offset));
+        const bool is_sensitive =
+            (has_sensitive_parameter && php_jobq_is_sensitive_parameter(ce, name)) ||
+            php_jobq_contains_sensitive(OBJ_PROP(object, info->offset));
         if (is_sensitive && jobq_conf_add(jobq_message_options(message), "sensitive",
                                           ZSTR_VAL(name), ZSTR_LEN(name)) < 0) {
             return php_jobq_throw_last();
@@ -205,7 +211,9 @@ zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object)
     if (!attribute || php_jobq_as_job_flatten(object, &payload) == FAILURE) {
         return FAILURE;
     }
-    jobq_message_reset(message); /* a toPayload() method may have used it to push another job */
+    /* Flattening calls the application's toPayload() methods. If one of them has pushed another
+     * job, it has left data in this message, which a Queue reuses for every push. */
+    jobq_message_reset(message);
     zend_result result = fill_message(message, object->ce, attribute, &payload);
     zval_ptr_dtor(&payload);
     return result == FAILURE ? FAILURE : hide_sensitive_arguments(message, object);
@@ -227,7 +235,8 @@ static bool has_schedule(php_jobq_as_job *attribute)
     return false;
 }
 
-/* The payload is empty, so that the constructor's defaults are evaluated for each job. */
+/* Describes the job that the class's schedule pushes. The payload is empty, so that the
+ * constructor's defaults are evaluated for each job. */
 static zend_result fill_scheduled_message(jobq_message *message, const zend_class_entry *ce,
                                           php_jobq_as_job *attribute)
 {
@@ -248,8 +257,8 @@ static zend_result fill_scheduled_message(jobq_message *message, const zend_clas
     return result;
 }
 
-zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    php_jobq_as_job *attribute)
+zend_result php_jobq_as_job_declare_schedule(jobq_worker *worker, const zend_class_entry *ce,
+                                             php_jobq_as_job *attribute)
 {
     if (!has_schedule(attribute)) {
         return SUCCESS;

@@ -14,8 +14,9 @@
 #include <zend_smart_str.h>
 
 typedef struct {
-    bool mismatch;     /* the failure is the payload's, not an exception of the application */
-    HashTable ignored; /* the unknown keys, so that a list of objects reports each only once */
+    /* After a failure: true if the payload does not fit the types, false if user code threw. */
+    bool payload_mismatch;
+    HashTable logged_keys; /* unknown keys, so that each is logged only once */
 } build_state;
 
 static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_jobq_path *location,
@@ -41,6 +42,7 @@ static zend_result to_enum(zend_class_entry *ce, const php_jobq_declared *declar
     return FAILURE;
 }
 
+/* Converts a decoded value to a stdClass, BigInt, Bytes, Secret or date of the class `ce`. */
 static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
 {
     if (php_jobq_is_instance(value, ce)) {
@@ -55,8 +57,9 @@ static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
     }
 }
 
-/* As under strict_types, an int may widen to a float. Other scalar conversions are rejected,
- * because they would change the value (1.5 to 1, 5 to true). */
+/* Converts one decoded value to the declared type, or throws if it does not fit. As under
+ * strict_types, an int may widen to a float. Other scalar conversions are rejected, because they
+ * would change the value (1.5 to 1, 5 to true). */
 static zend_result build_value(const php_jobq_declared *declared, zval *value,
                                const php_jobq_path *location, zval *out, build_state *state)
 {
@@ -64,22 +67,23 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
     if (EG(exception)) { /* from an autoloader */
         return FAILURE;
     }
-    if (!ce) {
+    if (!ce) { /* no object is to be built */
         ZVAL_COPY(out, value);
         if (Z_TYPE_P(value) == IS_LONG && !php_jobq_accepts_unchanged(declared, value)) {
             convert_to_double(out);
         }
-        state->mismatch = !php_jobq_accepts_unchanged(declared, out);
-        return state->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
+        state->payload_mismatch = !php_jobq_accepts_unchanged(declared, out);
+        return state->payload_mismatch ? php_jobq_reject_type(declared, value, location, "")
+                                       : SUCCESS;
     }
 
     switch (php_jobq_class_kind_of(ce)) {
     case PHP_JOBQ_CLASS_VALUE_OBJECT:
         return build_object(ce, Z_ARRVAL_P(value), location, out, state);
     case PHP_JOBQ_CLASS_ENUM:
-        state->mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
+        state->payload_mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
         break;
-    case PHP_JOBQ_CLASS_CUSTOM:
+    case PHP_JOBQ_CLASS_CUSTOM: /* it implements PayloadValue */
         zend_call_method_with_1_params(NULL, ce, NULL, "frompayload", out, value);
         break;
     default:
@@ -106,8 +110,11 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     return SUCCESS;
 }
 
-static zend_result build_declared(const php_jobq_declared *declared, zval *value,
-                                  const php_jobq_path *location, zval *out, build_state *state)
+/* Like build_value(), but converts each element of an array that has
+ * #[ArrayOf(SomeClass::class)]. */
+static zend_result build_value_or_array(const php_jobq_declared *declared, zval *value,
+                                        const php_jobq_path *location, zval *out,
+                                        build_state *state)
 {
     php_jobq_declared element;
     if (php_jobq_element_type(declared, &element) == FAILURE) {
@@ -122,9 +129,9 @@ zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out)
 {
     build_state state = {0};
-    zend_hash_init(&state.ignored, 0, NULL, NULL, false);
-    const zend_result result = build_declared(declared, value, location, out, &state);
-    zend_hash_destroy(&state.ignored);
+    zend_hash_init(&state.logged_keys, 0, NULL, NULL, false);
+    const zend_result result = build_value_or_array(declared, value, location, out, &state);
+    zend_hash_destroy(&state.logged_keys);
     return result;
 }
 
@@ -154,8 +161,8 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
                                          ZSTR_VAL(ce->name));
         }
         if (!php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key)) &&
-            zend_hash_add_empty_element(&state->ignored, key)) {
-            php_jobq_report(
+            zend_hash_add_empty_element(&state->logged_keys, key)) {
+            php_jobq_log(
                 "jobqueue: job %s: ignoring the payload key \"%.200s\": the constructor of %s has "
                 "no such parameter",
                 JQG(attempt) ? jobq_job_id(JQG(attempt)->job) : "unknown", ZSTR_VAL(key),
@@ -185,7 +192,7 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
                                 zval *out, build_state *state)
 {
     if (check_keys(ce, map, location, state) == FAILURE) {
-        state->mismatch = true;
+        state->payload_mismatch = true;
         return FAILURE;
     }
     zval arguments;
@@ -197,7 +204,7 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
         zval *value = zend_hash_find(map, declared.parameter);
         if (value) { /* otherwise the parameter has its default */
             zval *argument = php_jobq_add_null(&arguments, declared.parameter, 0);
-            result = build_declared(&declared, value, &inner, argument, state);
+            result = build_value_or_array(&declared, value, &inner, argument, state);
         }
     }
     if (result == SUCCESS) {
@@ -222,10 +229,10 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
     HashTable *map =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;
     build_state state = {0};
-    zend_hash_init(&state.ignored, 0, NULL, NULL, false);
+    zend_hash_init(&state.logged_keys, 0, NULL, NULL, false);
     const zend_result result = build_object(ce, map, &top, out, &state);
-    zend_hash_destroy(&state.ignored);
-    *mismatch_out = state.mismatch;
+    zend_hash_destroy(&state.logged_keys);
+    *mismatch_out = state.payload_mismatch;
     if (result == FAILURE) {
         php_jobq_unset(out);
     }

@@ -11,10 +11,15 @@
  *
  * No class name is stored, so as_job_build.c has only the declared types to rebuild the objects
  * from. Whatever it could not rebuild is rejected here, before the job is stored. The results of
- * handlers and steps are flattened in the same way, according to their return types.
+ * handlers and of steps (the functions given to Job::step()) are flattened in the same way,
+ * according to their return types.
  *
- * In all functions, `location` is the path of the value, for errors. `untyped` says which objects
- * are allowed where no class is declared (see php_jobq_untyped).
+ * In all functions, `location` is the path of the value, for errors. `policy` says which objects
+ * are allowed where no class is declared (as with `mixed` or `array`):
+ *
+ *     ANY_ENCODABLE         all that the encoder takes, although an enum comes back as a scalar
+ *     LOSSLESS              only those that come back as the same class; used for steps
+ *     LOSSLESS_OR_STDCLASS  also stdClass, for a handler that has maps decoded as objects
  */
 #include "php_jobqueue.h"
 
@@ -22,7 +27,7 @@
 #include <zend_enum.h>
 
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
-                                      php_jobq_untyped untyped);
+                                      php_jobq_object_policy policy);
 
 /* ---- values that could not be rebuilt -------------------------------------------------------- */
 
@@ -62,8 +67,10 @@ static const char *find_dynamic_property(const zend_object *object)
     return found;
 }
 
-/* Returns the name of a declared property that is not a constructor parameter, or NULL. The job
- * object itself may have such properties, unless one would silently return to its default. */
+/* Returns the name of a declared property whose value would be lost because it is not a constructor
+ * parameter, or NULL. In a value object, every such property counts. In the job object itself, one
+ * counts only if it has a default and now differs from it. One without a default is assumed to be
+ * computed by the constructor. */
 static const char *find_lost_property(const zend_object *object, bool is_job)
 {
     const zend_class_entry *ce = object->ce;
@@ -99,12 +106,13 @@ static zend_result check_properties(const zend_object *object, const php_jobq_pa
                : "pass an id instead, or implement JobQueue\\PayloadValue");
 }
 
-/* Returns whether an object of this class, unless its class is declared, is decoded as something
- * else. An enum, for example, comes back as a string, and a DateTime as a DateTimeImmutable. */
-static bool loses_type(const zend_class_entry *ce, php_jobq_untyped untyped)
+/* Returns whether an object of this class is decoded as something else when no declared type names
+ * the class. An enum, for example, comes back as a string, and a DateTime as a
+ * DateTimeImmutable. */
+static bool loses_type(const zend_class_entry *ce, php_jobq_object_policy policy)
 {
     if (ce == zend_standard_class_def) {
-        return untyped != PHP_JOBQ_EXACT_WITH_STDCLASS;
+        return policy != PHP_JOBQ_LOSSLESS_OR_STDCLASS;
     }
     const bool is_exempt = ce == php_date_get_immutable_ce() || ce == php_jobq_ce_bigint ||
                            ce == php_jobq_ce_bytes || ce == php_jobq_ce_secret;
@@ -112,17 +120,18 @@ static bool loses_type(const zend_class_entry *ce, php_jobq_untyped untyped)
     return !is_exempt && php_jobq_class_kind_of(ce) != PHP_JOBQ_CLASS_UNSUPPORTED;
 }
 
-/* Rejects a step's value if it or one of its elements would lose its type, because the handler gets
- * the decoded value back. With `is_declared`, only the elements are checked. */
+/* Enforces the LOSSLESS policies: throws if the value or anything in it would lose its type. Steps
+ * need this because Job::step() returns the decoded value instead of the original. `is_declared`
+ * means that the value's own class is declared, so that only its elements are checked. */
 static zend_result check_types_survive(zval *value, bool is_declared, const php_jobq_path *location,
-                                       php_jobq_untyped untyped)
+                                       php_jobq_object_policy policy)
 {
-    if (untyped == PHP_JOBQ_AS_PAYLOAD) {
+    if (policy == PHP_JOBQ_ANY_ENCODABLE) {
         return SUCCESS;
     }
     ZVAL_DEREF(value);
     const zend_class_entry *ce = Z_TYPE_P(value) == IS_OBJECT ? Z_OBJCE_P(value) : NULL;
-    if (ce && !is_declared && loses_type(ce, untyped)) {
+    if (ce && !is_declared && loses_type(ce, policy)) {
         return php_jobq_reject_value(
             location,
             "an object of class %s would lose its type; use a plain value or, for a result, "
@@ -139,7 +148,7 @@ static zend_result check_types_survive(zval *value, bool is_declared, const php_
     ZEND_HASH_FOREACH_KEY_VAL (HASH_OF(value), index, key, element) {
         const php_jobq_path inner = php_jobq_subpath(location, key, index);
         if (check_depth(location) == FAILURE ||
-            check_types_survive(element, /* is_declared */ false, &inner, untyped) == FAILURE) {
+            check_types_survive(element, /* is_declared */ false, &inner, policy) == FAILURE) {
             return FAILURE;
         }
     }
@@ -158,10 +167,11 @@ static void keep_as_map(zval *map)
     }
 }
 
-/* Returns whether the value is stored without regard to a declared class. In a payload, that
- * includes a date, a backed enum or the like whose parameter accepts any object. */
+/* Returns whether the value goes to the encoder unchanged. That holds for all but objects. An
+ * object goes unchanged only if the declared type accepts any object, and so names no class to
+ * rebuild. */
 static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *value,
-                               php_jobq_untyped untyped)
+                               php_jobq_object_policy policy)
 {
     if (Z_TYPE_P(value) != IS_OBJECT) {
         return true;
@@ -169,7 +179,7 @@ static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *va
     if (!php_jobq_accepts_unchanged(declared, value)) {
         return false;
     }
-    if (untyped != PHP_JOBQ_AS_PAYLOAD) {
+    if (policy != PHP_JOBQ_ANY_ENCODABLE) {
         return true; /* check_types_survive() decides */
     }
     const php_jobq_class_kind kind = php_jobq_class_kind_of(Z_OBJCE_P(value));
@@ -177,12 +187,14 @@ static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *va
     return kind == PHP_JOBQ_CLASS_BUILT_IN || (kind == PHP_JOBQ_CLASS_ENUM && is_backed);
 }
 
+/* Sets `out` to the plain form of one value, or throws if the worker could not rebuild it. */
 static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
-                                 const php_jobq_path *location, zval *out, php_jobq_untyped untyped)
+                                 const php_jobq_path *location, zval *out,
+                                 php_jobq_object_policy policy)
 {
-    if (is_left_to_encoder(declared, value, untyped)) {
+    if (is_left_to_encoder(declared, value, policy)) {
         ZVAL_COPY(out, value);
-        return check_types_survive(value, /* is_declared */ false, location, untyped);
+        return check_types_survive(value, /* is_declared */ false, location, policy);
     }
 
     zend_object *object = Z_OBJ_P(value);
@@ -198,8 +210,8 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
     switch (kind) {
     case PHP_JOBQ_CLASS_BUILT_IN:
         ZVAL_COPY(out, value);
-        return check_types_survive(value, /* is_declared */ true, location, untyped);
-    case PHP_JOBQ_CLASS_CUSTOM:
+        return check_types_survive(value, /* is_declared */ true, location, policy);
+    case PHP_JOBQ_CLASS_CUSTOM: /* it implements PayloadValue */
         zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
         break;
     case PHP_JOBQ_CLASS_ENUM:
@@ -207,7 +219,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
         break;
     default: /* a value object */
         if (check_properties(object, location) == SUCCESS) {
-            flatten_parameters(object, location, out, untyped);
+            flatten_parameters(object, location, out, policy);
         }
     }
     if (EG(exception)) {
@@ -228,7 +240,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
 /* Flattens an array that has #[ArrayOf]. `declared` is the class of its elements. */
 static zend_result flatten_elements(const php_jobq_declared *declared, HashTable *array,
                                     const php_jobq_path *location, zval *out,
-                                    php_jobq_untyped untyped)
+                                    php_jobq_object_policy policy)
 {
     zend_string *key;
     zend_ulong index;
@@ -240,8 +252,8 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
         ZVAL_COPY_DEREF(&element, entry);
         zend_result result;
         if (Z_TYPE(element) == IS_OBJECT) {
-            zval *slot = php_jobq_add_null(out, key, index);
-            result = flatten_value(declared, &element, &inner, slot, untyped);
+            zval *flattened = php_jobq_add_null(out, key, index);
+            result = flatten_value(declared, &element, &inner, flattened, policy);
         } else {
             result = php_jobq_reject_type(declared, &element, &inner, "");
         }
@@ -255,7 +267,8 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
 }
 
 zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
-                             const php_jobq_path *location, zval *out, php_jobq_untyped untyped)
+                             const php_jobq_path *location, zval *out,
+                             php_jobq_object_policy policy)
 {
     php_jobq_declared element;
     zval copy; /* because toPayload() may assign to the original */
@@ -265,8 +278,8 @@ zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
     ZVAL_COPY_DEREF(&copy, value);
     const bool is_array_of = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(copy) == IS_ARRAY;
     zend_result result = is_array_of
-                             ? flatten_elements(&element, Z_ARRVAL(copy), location, out, untyped)
-                             : flatten_value(declared, &copy, location, out, untyped);
+                             ? flatten_elements(&element, Z_ARRVAL(copy), location, out, policy)
+                             : flatten_value(declared, &copy, location, out, policy);
     zval_ptr_dtor(&copy);
     return result;
 }
@@ -298,7 +311,7 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
 
 /* Sets `out` to a map from each constructor parameter to the flattened value of its property. */
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
-                                      php_jobq_untyped untyped)
+                                      php_jobq_object_policy policy)
 {
     const zend_class_entry *ce = object->ce;
     if (check_depth(location) == FAILURE) {
@@ -317,7 +330,7 @@ static zend_result flatten_parameters(zend_object *object, const php_jobq_path *
         zval *property = property_of(object, &declared, &inner);
         zval *element = php_jobq_add_null(out, declared.parameter, 0);
         if (!property ||
-            php_jobq_flatten(&declared, property, &inner, element, untyped) == FAILURE) {
+            php_jobq_flatten(&declared, property, &inner, element, policy) == FAILURE) {
             return FAILURE;
         }
     }
@@ -328,7 +341,7 @@ zend_result php_jobq_as_job_flatten(zend_object *object, zval *out)
 {
     const php_jobq_path top = {0};
     ZVAL_NULL(out);
-    if (flatten_parameters(object, &top, out, PHP_JOBQ_AS_PAYLOAD) == FAILURE ||
+    if (flatten_parameters(object, &top, out, PHP_JOBQ_ANY_ENCODABLE) == FAILURE ||
         check_properties(object, &top) == FAILURE) {
         zval_ptr_dtor(out);
         return FAILURE;

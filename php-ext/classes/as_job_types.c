@@ -2,8 +2,7 @@
  *
  * Decides how the objects in a job's arguments or result are stored. A payload contains no class
  * names, so the declared type of a constructor parameter or a result alone selects the class to
- * rebuild. The producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules, and
- * php_jobqueue.h documents the functions.
+ * rebuild. The producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules.
  *
  * A value object is an ordinary object that is stored as a map of its constructor parameters. This
  * file also defines the interface PayloadValue, with which a class converts itself, and the
@@ -49,14 +48,16 @@ static bool is_concrete(const zend_class_entry *ce)
                              ZEND_ACC_IMPLICIT_ABSTRACT_CLASS | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS));
 }
 
-/* A date arrives as a DateTimeImmutable. Any other abstract type leaves no class to build. */
+/* Returns whether a stored date can be converted to this class. DateTimeInterface qualifies
+ * although it is abstract, because dates are decoded as DateTimeImmutable. */
 static bool is_date_class(const zend_class_entry *ce)
 {
     return ce == php_date_get_interface_ce() ||
            (is_concrete(ce) && instanceof_function(ce, php_date_get_interface_ce()));
 }
 
-/* A class that extends an internal one has state that its properties do not show. */
+/* Accepts concrete classes that are written entirely in PHP. A class that extends an internal one
+ * has state that its properties do not show. */
 static bool is_value_object_class(const zend_class_entry *ce)
 {
     const zend_class_entry *root = ce;
@@ -157,6 +158,7 @@ php_jobq_declared php_jobq_return_type(const zend_function *function,
     return out;
 }
 
+/* Sets out->type to the class that #[ArrayOf] names, or leaves it unset without that attribute. */
 zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out)
 {
     zval name;
@@ -186,7 +188,8 @@ zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_decla
     return SUCCESS;
 }
 
-/* Counts the classes in a type, such as 2 for Card|Invoice|null. `static` is the last of them. */
+/* Counts the classes in a type, such as 2 for Card|Invoice|null. PHP keeps `static` apart from the
+ * named classes, so class_at() gives it the last index. */
 static uint32_t class_count(const php_jobq_declared *declared)
 {
     const zend_type type = declared->type;
@@ -217,7 +220,8 @@ static zend_class_entry *class_at(const php_jobq_declared *declared, uint32_t i)
                : zend_lookup_class(name);
 }
 
-/* A value object can be rebuilt only if its constructor has a parameter for each property. */
+/* Returns whether objects of the class may be storable. A value object needs a constructor
+ * parameter for each property. Only the counts are compared here; flattening compares the names. */
 static bool can_rebuild(const zend_class_entry *ce)
 {
     const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
@@ -231,13 +235,16 @@ static bool can_rebuild(const zend_class_entry *ce)
     return properties == php_jobq_parameter_count(ce);
 }
 
+/* Throws if the function given to Job::step() returns a class that cannot be stored. This finds the
+ * mistake before the function has had any effect. `step` is the name for the message. */
 zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step)
 {
     php_jobq_declared element;
     if (declared->array_of && php_jobq_element_type(declared, &element) == SUCCESS) {
         declared = &element;
     }
-    /* `iterable` is Traversable|array, and may well be an array. */
+    /* A type that allows an array is not checked. PHP represents `iterable` as Traversable|array,
+     * and Traversable would be rejected. */
     const bool may_be_array = ZEND_TYPE_CONTAINS_CODE(declared->type, IS_ARRAY);
     for (uint32_t i = 0; i < class_count(declared) && !may_be_array; i++) {
         const zend_class_entry *ce = class_at(declared, i);
@@ -251,6 +258,8 @@ zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const 
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
+/* For the producer: returns the class in the declared type as which the object can be rebuilt, or
+ * NULL. An enum or value object must have exactly that class. */
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object)
 {
@@ -287,7 +296,8 @@ static bool has_stored_type_of_built_in(const zend_class_entry *ce, const zval *
     return php_jobq_is_instance(value, php_date_get_interface_ce());
 }
 
-/* Returns whether objects of the class are stored as values of this type. */
+/* Returns whether the decoded value has the PHP type in which objects of the class are stored, such
+ * as an array for a value object. */
 static bool has_stored_type(const zend_class_entry *ce, const zval *value)
 {
     switch (php_jobq_class_kind_of(ce)) {
@@ -304,13 +314,16 @@ static bool has_stored_type(const zend_class_entry *ce, const zval *value)
     }
 }
 
-/* Returns how many keys of the value the class would ignore, or UINT32_MAX if the value lacks a
- * required key or names no case of the enum. */
+#define DOES_NOT_FIT UINT32_MAX /* worse than any number of ignored keys */
+
+/* Measures how well a decoded value fits a class, where 0 is best. Returns how many of its keys the
+ * constructor would ignore, or DOES_NOT_FIT if it lacks a required key or is no case of the
+ * enum. */
 static uint32_t count_ignored_keys(zend_class_entry *ce, const zval *value)
 {
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     if (kind == PHP_JOBQ_CLASS_ENUM) {
-        return php_jobq_enum_case(ce, value) ? 0 : UINT32_MAX;
+        return php_jobq_enum_case(ce, value) ? 0 : DOES_NOT_FIT;
     }
     if (kind != PHP_JOBQ_CLASS_VALUE_OBJECT) {
         return 0;
@@ -320,7 +333,7 @@ static uint32_t count_ignored_keys(zend_class_entry *ce, const zval *value)
         if (zend_hash_exists(Z_ARRVAL_P(value), php_jobq_parameter(ce, i).parameter)) {
             found++;
         } else if (i < ce->constructor->common.required_num_args) {
-            return UINT32_MAX;
+            return DOES_NOT_FIT;
         }
     }
     return zend_hash_num_elements(Z_ARRVAL_P(value)) - found;
@@ -332,24 +345,28 @@ bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *v
            ZEND_TYPE_CONTAINS_CODE(declared->type, Z_TYPE_P(value));
 }
 
+/* For the worker: returns the class to build from a decoded value, or NULL if no object is to be
+ * built. In a union type, the class that ignores the fewest keys wins. If none fits, the first that
+ * is stored as the value's PHP type is returned, so that building it gives a precise error. */
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value)
 {
     zend_class_entry *closest = NULL;
-    uint32_t fewest = UINT32_MAX;
-    /* For Secret|string, a ciphertext must not pass for the plaintext. */
+    uint32_t fewest_ignored = DOES_NOT_FIT;
+    /* A Secret is stored as an encrypted string. With the type Secret|string, it must become a
+     * Secret again although the type accepts the string. */
     if (php_jobq_accepts_unchanged(declared, value) && !php_jobq_is_ciphertext(value)) {
         return NULL;
     }
 
-    for (uint32_t i = 0; i < class_count(declared) && fewest > 0; i++) {
+    for (uint32_t i = 0; i < class_count(declared) && fewest_ignored > 0; i++) {
         zend_class_entry *ce = class_at(declared, i);
         if (!ce || !has_stored_type(ce, value)) {
             continue;
         }
         const uint32_t ignored = count_ignored_keys(ce, value);
-        if (!closest || ignored < fewest) {
+        if (!closest || ignored < fewest_ignored) {
             closest = ce;
-            fewest = ignored;
+            fewest_ignored = ignored;
         }
     }
     return closest;

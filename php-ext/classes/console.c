@@ -47,15 +47,16 @@ static zend_result include_file(const char *path, zval *result)
 }
 
 /* Makes the DSN of "work CONNECTION" the default of `new Queue()`. */
-static void select_dsn(const char *dsn)
+static void set_default_dsn(const char *dsn)
 {
     if (dsn) {
         setenv("JOBQUEUE_DSN", dsn, 1);
-        JQG(dsn_selected) = true;
+        JQG(dsn_is_from_command) = true;
     }
 }
 
-/* `user_data` is the zval that receives the Worker. */
+/* Runs the bootstrap file, and stores the Worker that it returns in the zval `user_data`. Returns
+ * 0, the exit code of a usage error, or JOBQ_ECALLBACK with an exception pending. */
 static int load(void *user_data, const char *bootstrap_file, const char *dsn,
                 jobq_worker **worker_out)
 {
@@ -67,9 +68,9 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
         return usage_error("error: --bootstrap: cannot read the file \"%s\"\n", bootstrap_file);
     }
 
-    select_dsn(dsn);
+    set_default_dsn(dsn);
     const zend_result included = include_file(path, object);
-    php_jobq_reload_report();
+    php_jobq_reload_report(); /* tells --reload which files to watch */
     if (included == FAILURE) {
         php_jobq_reload_report_exception();
         return JOBQ_ECALLBACK;
@@ -85,13 +86,15 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
 
 /* ---- the commands ---------------------------------------------------------------------------- */
 
+/* Runs the Worker in the zval `user_data`. Returns its exit code, or JOBQ_ECALLBACK with an
+ * exception pending. `bootstrap_file` is NULL if the Worker was passed to Console::run(). */
 static int work(void *user_data, const char *bootstrap_file, const char *dsn,
                 const char *const *queues, size_t count, const jobq_conf *overrides)
 {
     zval output;
-    ZVAL_UNDEF(&output);
+    ZVAL_UNDEF(&output); /* keeps the Worker's own `output` option */
     if (!bootstrap_file) {
-        select_dsn(dsn); /* for queues that handlers create */
+        set_default_dsn(dsn); /* for queues that handlers create */
     }
     php_jobq_reload_report();
     int code = php_jobq_run(php_jobq_worker_get(user_data), queues, count, overrides, &output);
@@ -170,7 +173,9 @@ ZEND_METHOD(JobQueue_Console, run)
         .work = work,
         .runtime = "php " PHP_VERSION,
     };
-    if (strcmp(sapi_module.name, "cli") == 0) { /* a web server may still need its argv */
+    /* Hiding DSN passwords from ps overwrites the process's argv, which a web server may still
+     * need. */
+    if (strcmp(sapi_module.name, "cli") == 0) {
         jobq_mask_process_title();
         php_jobq_signals_keep_nohup();
     }

@@ -83,7 +83,8 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         RETURN_THROWS();
     }
 
-    /* A large payload can exceed memory_limit, which must not leak the reply. */
+    /* Copying a large reply can exceed memory_limit. That fatal error is caught only to free the
+     * reply, and zend_bailout() then continues it. */
     zend_try
     {
         convert_reply(&reply, return_value);
@@ -104,6 +105,7 @@ static bool is_local_value(const char *header, zval *value)
            jobq_dashboard_check_local(header, Z_STRVAL_P(value)) == 0;
 }
 
+/* Returns false if the header shows that the request is remote. `values` is a string or a list. */
 static bool is_local_header(const char *header, zval *values)
 {
     zval *value;
@@ -120,6 +122,7 @@ static bool is_local_header(const char *header, zval *values)
     return true;
 }
 
+/* Returns null for a local request, and otherwise the library's explanation. */
 ZEND_METHOD(JobQueue_Dashboard, whyNotLocal)
 {
     zend_string *address, *name;

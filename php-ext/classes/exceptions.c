@@ -45,7 +45,7 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(previous, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
 
-    if (php_jobq_seconds(zval_get_double(seconds), "seconds", &ms) == FAILURE) {
+    if (php_jobq_seconds_to_ms(zval_get_double(seconds), "seconds", &ms) == FAILURE) {
         RETURN_THROWS();
     }
     zend_object *self = Z_OBJ_P(ZEND_THIS);
@@ -94,7 +94,8 @@ static void set_string(zend_object *self, const char *name, size_t n, const char
     }
 }
 
-void php_jobq_recorded_make(zval *out, const jobq_info *info)
+/* Creates a RecordedException from a job's stored error. Sets `out` to null if there is none. */
+void php_jobq_recorded_exception_make(zval *out, const jobq_info *info)
 {
     const char *class_name = NULL, *message = NULL, *location = NULL, *trace = NULL;
     ZVAL_NULL(out);
@@ -108,6 +109,8 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info)
     set_string(self, ZEND_STRL("className"), class_name);
     set_string(self, ZEND_STRL("location"), location);
     set_string(self, ZEND_STRL("recordedTrace"), trace);
+    /* An error without a class, such as a crash, was never an exception. This object stands for it
+     * in error trackers, so it gets the file, line and trace of the place where the job was. */
     if (!class_name) {
         php_jobq_trace_apply(self, location, trace);
     }
@@ -132,6 +135,8 @@ ZEND_METHOD(JobQueue_RecordedException, applyTrace)
     RETURN_OBJ_COPY(exception);
 }
 
+/* Fills a StepFailed with the exception that a function given to Job::step() has thrown. `code` is
+ * that exception's getCode(). */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code)
 {

@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job: passed to handlers and returned by Queue::reserve(). In a handler, release(), fail() and
- * delete() only record the outcome. After reserve() they settle the job (write its outcome to the
- * store) immediately.
+ * The class Job, and the static methods of JobInternals, which only framework adapters call.
+ * stubs/job.stub.php and stubs/internal.stub.php document them. A Job has one of three kinds:
+ *
+ *     HANDLER   passed to a handler. release(), fail() and delete() only choose the outcome. The
+ *               worker settles the job (writes that outcome to the store) after the handler ends.
+ *     RESERVED  returned by Queue::reserve(). The same methods settle the job immediately.
+ *     EVENT     passed to a listener outside an attempt, and read-only.
+ *
+ * The application may keep the object after the attempt has ended. Its pointer to the library's
+ * job, job->job, is then NULL. Each require_ function returns the object's C struct if the method
+ * may be called now, and otherwise throws and returns NULL.
  */
 #include "php_jobqueue.h"
 
@@ -11,7 +19,7 @@
 #include "arginfo/job_arginfo.h"
 
 zend_class_entry *php_jobq_ce_job;
-static zend_object_handlers handlers;
+static zend_object_handlers object_handlers;
 
 /* Property indexes, in the order of the stub, which documents them. The integer properties must be
  * adjacent, start at P_VERSION and have the order of integer_fields. */
@@ -41,7 +49,7 @@ static const jobq_job_number integer_fields[] = {
 
 static zend_object *create_job(zend_class_entry *ce)
 {
-    return php_jobq_object_new(ce, &handlers);
+    return php_jobq_object_new(ce, &object_handlers);
 }
 
 void php_jobq_job_detach(php_jobq_job *job)
@@ -147,7 +155,7 @@ ZEND_METHOD(JobQueue_Job, __construct)
 
 /* ---- settling -------------------------------------------------------------------------------- */
 
-static php_jobq_job *this_job(zval *self)
+static php_jobq_job *require_not_ended(zval *self)
 {
     php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
     if (!job->job) {
@@ -157,10 +165,9 @@ static php_jobq_job *this_job(zval *self)
     return job;
 }
 
-/* Returns NULL after throwing if the attempt has ended or the job belongs to an event. */
-static php_jobq_job *require_active(zval *self)
+static php_jobq_job *require_writable(zval *self)
 {
-    php_jobq_job *job = this_job(self);
+    php_jobq_job *job = require_not_ended(self);
     if (job && job->kind == PHP_JOBQ_EVENT) {
         php_jobq_throw_logic("%s(): the job of this event is read-only",
                              get_active_function_name());
@@ -168,20 +175,21 @@ static php_jobq_job *require_active(zval *self)
     return EG(exception) ? NULL : job;
 }
 
-/* Returns the job if its outcome can still be set. Otherwise throws and returns NULL. */
-static php_jobq_job *require_undecided(zval *self)
+static php_jobq_job *require_no_outcome(zval *self)
 {
-    php_jobq_job *job = require_active(self);
+    php_jobq_job *job = require_writable(self);
     if (job && job->lost) {
         php_jobq_throw_lease_lost();
-    } else if (job && job->decided) {
+    } else if (job && job->is_outcome_set) {
         php_jobq_throw_logic("%s(): the job's outcome is already set (%s)",
-                             get_active_function_name(), jobq_outcome_name(job->decision));
+                             get_active_function_name(), jobq_outcome_name(job->outcome));
     }
     return EG(exception) ? NULL : job;
 }
 
-/* Does nothing if `job` is NULL. `error` may be NULL. */
+/* Sets the attempt's outcome, and settles a RESERVED job with it. `error`, unless NULL, becomes the
+ * job's last error. Does nothing if `job` is NULL, so that it can take the result of a require_
+ * function. */
 static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms,
                         zend_object *error)
 {
@@ -189,7 +197,7 @@ static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_m
         return;
     }
     if (error) {
-        php_jobq_record_exception(job->job, error);
+        php_jobq_set_job_exception(job->job, error);
     }
     if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, outcome, delay_ms) < 0) {
         job->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
@@ -197,10 +205,11 @@ static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_m
         return;
     }
     if (job->kind == PHP_JOBQ_HANDLER) {
+        /* The worker then uses this outcome even if the process dies before the handler returns. */
         jobq_job_record_outcome(job->job, outcome, delay_ms);
     }
-    job->decided = true;
-    job->decision = outcome;
+    job->is_outcome_set = true;
+    job->outcome = outcome;
     job->delay_ms = delay_ms;
 }
 
@@ -215,10 +224,10 @@ ZEND_METHOD(JobQueue_Job, release)
         Z_PARAM_DOUBLE(delay)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
+    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
         const bool timed_out = error && error->ce == php_jobq_ce_job_timeout;
         const jobq_outcome failed = timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
-        set_outcome(require_undecided(ZEND_THIS), error ? failed : JOBQ_OUTCOME_RELEASED, ms,
+        set_outcome(require_no_outcome(ZEND_THIS), error ? failed : JOBQ_OUTCOME_RELEASED, ms,
                     error);
     }
 }
@@ -231,13 +240,14 @@ ZEND_METHOD(JobQueue_Job, throttle)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_undecided(ZEND_THIS);
-    if (job && php_jobq_seconds(delay, "delay", &ms) == SUCCESS &&
+    php_jobq_job *job = require_no_outcome(ZEND_THIS);
+    if (job && php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS &&
         php_jobq_check(jobq_job_throttle(job->job, ms)) == SUCCESS) {
         set_outcome(job, JOBQ_OUTCOME_RELEASED, ms, NULL);
     }
 }
 
+/* Like throttle(), but delays only this job instead of all jobs of its group or name. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
 {
     zval *object;
@@ -247,11 +257,13 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
-    if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
-        set_outcome(require_undecided(object), JOBQ_OUTCOME_THROTTLED, ms, NULL);
+    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
+        set_outcome(require_no_outcome(object), JOBQ_OUTCOME_THROTTLED, ms, NULL);
     }
 }
 
+/* Makes the following release() replace the job's payload and options, for a framework that retries
+ * with a changed message. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, revise)
 {
     zval *object;
@@ -268,7 +280,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, revise)
     }
 
     php_jobq_job *job =
-        php_jobq_message_fill_item(message, item) == SUCCESS ? require_undecided(object) : NULL;
+        php_jobq_message_fill_item(message, item) == SUCCESS ? require_no_outcome(object) : NULL;
     if (job) {
         php_jobq_check(jobq_job_revise(job->job, message));
     }
@@ -286,16 +298,16 @@ ZEND_METHOD(JobQueue_Job, fail)
         Z_PARAM_BOOL(undo)
     ZEND_PARSE_PARAMETERS_END();
 
-    php_jobq_job *job = require_undecided(ZEND_THIS);
+    php_jobq_job *job = require_no_outcome(ZEND_THIS);
     if (!job) {
         RETURN_THROWS();
     }
     if (exception) {
-        php_jobq_record_exception(job->job, exception);
+        php_jobq_set_job_exception(job->job, exception);
     } else {
-        php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
+        php_jobq_set_job_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    if (undo) {
+    if (undo) { /* before the job is dead, the `undo` callbacks given to Job::step() will run */
         php_jobq_give_up(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     }
     set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, NULL);
@@ -308,7 +320,7 @@ ZEND_METHOD(JobQueue_Job, delete)
         Z_PARAM_OPTIONAL
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
+    set_outcome(require_no_outcome(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
 ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
@@ -317,7 +329,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_undecided(object);
+    php_jobq_job *job = require_no_outcome(object);
     if (job) {
         jobq_job_mark_timed_out(job->job);
     }
@@ -329,13 +341,15 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_undecided(object);
+    php_jobq_job *job = require_no_outcome(object);
     if (job) {
         jobq_job_mark_not_attempted(job->job);
     }
 }
 
-void php_jobq_jobs_record_fatal(void)
+/* After a fatal error, finds the unsettled RESERVED jobs among all of PHP's objects, and settles
+ * them as crashed with that error's message. */
+void php_jobq_reserved_jobs_report_crash(void)
 {
     char message[2048];
     const size_t n = php_jobq_last_error(message, sizeof(message));
@@ -350,7 +364,7 @@ void php_jobq_jobs_record_fatal(void)
 
 static php_jobq_job *require_reserved(zval *self)
 {
-    php_jobq_job *job = require_undecided(self);
+    php_jobq_job *job = require_no_outcome(self);
     if (job && job->kind != PHP_JOBQ_RESERVED) {
         php_jobq_throw_logic(
             "%s() can only be called on a job from Queue::reserve(); a handler should "
@@ -385,17 +399,16 @@ ZEND_METHOD(JobQueue_Job, retry)
         Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (delay_is_null || php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
+    if (delay_is_null || php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
         set_outcome(require_reserved(ZEND_THIS), JOBQ_OUTCOME_FAILED, ms, error);
     }
 }
 
 /* ---- while it runs --------------------------------------------------------------------------- */
 
-/* Returns NULL after throwing unless a worker is running the job's handler. */
 static php_jobq_job *require_handler(zval *self)
 {
-    php_jobq_job *job = this_job(self);
+    php_jobq_job *job = require_not_ended(self);
     if (job && job->kind != PHP_JOBQ_HANDLER) {
         php_jobq_throw_logic("%s() can only be called in a handler", get_active_function_name());
     }
@@ -439,6 +452,7 @@ ZEND_METHOD(JobQueue_Job, log)
     }
 }
 
+/* Replaces the secrets that this attempt has revealed by "***" in a text. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, mask)
 {
     zval *object;
@@ -463,7 +477,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, hideExceptionMessages)
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     if (job && jobq_job_extend(job->job) < 0) {
         php_jobq_throw_last();
     }
@@ -472,7 +486,7 @@ ZEND_METHOD(JobQueue_Job, extend)
 ZEND_METHOD(JobQueue_Job, keepAlive)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     if (job && jobq_job_keep_alive(job->job) < 0) {
         php_jobq_throw_last();
     }
@@ -484,7 +498,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, resetTimeout)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(object);
+    php_jobq_job *job = require_writable(object);
     if (job) {
         jobq_job_reset_timeout(job->job);
     }
@@ -493,21 +507,21 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, resetTimeout)
 ZEND_METHOD(JobQueue_Job, isCancelled)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     RETURN_BOOL(job && jobq_job_is_cancelled(job->job));
 }
 
 ZEND_METHOD(JobQueue_Job, isStopping)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     RETURN_BOOL(job && jobq_job_is_stopping(job->job));
 }
 
 ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     if (!job) {
         RETURN_THROWS();
     }
@@ -519,8 +533,11 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
         return;
     }
     if (attempt) {
-        php_jobq_attempt_interrupt(attempt);
+        php_jobq_throw_if_interrupted(attempt);
     }
+    /* An ordinary cancellation does not interrupt the handler, so the call above has not thrown for
+     * it. Marking the attempt makes the worker count this JobStop as a stop and not as a
+     * failure. */
     if (cancelled && !EG(exception)) {
         if (attempt) {
             attempt->interrupt = JOBQ_INTERRUPT_STOP;
@@ -532,14 +549,14 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
 ZEND_METHOD(JobQueue_Job, age)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     RETURN_DOUBLE(job ? (double)jobq_job_get(job->job, JOBQ_JOB_AGE_MS) / 1000.0 : 0);
 }
 
 ZEND_METHOD(JobQueue_Job, remaining)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     int64_t ms = job ? jobq_job_get(job->job, JOBQ_JOB_REMAINING_MS) : -1;
     if (ms >= 0) {
         RETURN_DOUBLE((double)ms / 1000.0);
@@ -551,7 +568,7 @@ ZEND_METHOD(JobQueue_Job, remaining)
 ZEND_METHOD(JobQueue_Job, fingerprint)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = this_job(ZEND_THIS);
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
     if (job) {
         RETURN_STRING(jobq_job_fingerprint(job->job));
     }
@@ -566,13 +583,14 @@ ZEND_METHOD(JobQueue_Job, progress)
         Z_PARAM_OPTIONAL
         Z_PARAM_STR_OR_NULL(note)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS);
+    php_jobq_job *job = require_writable(ZEND_THIS);
     if (job && jobq_job_progress(job->job, percent, note ? ZSTR_VAL(note) : NULL,
                                  note ? ZSTR_LEN(note) : 0) < 0) {
         php_jobq_throw_last();
     }
 }
 
+/* Runs a Redis script, atomically with a check that this attempt still owns the job. */
 ZEND_METHOD(JobQueue_Job, executeFenced)
 {
     zval *array;
@@ -580,7 +598,7 @@ ZEND_METHOD(JobQueue_Job, executeFenced)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY(array)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS);
+    php_jobq_job *job = require_writable(ZEND_THIS);
     zend_string *statement = job ? php_jobq_encode_string(array, "statement") : NULL;
     if (statement &&
         php_jobq_check(jobq_job_execute_encoded(job->job, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(statement),
@@ -590,6 +608,7 @@ ZEND_METHOD(JobQueue_Job, executeFenced)
     zend_tmp_string_release(statement);
 }
 
+/* Returns SQL with which the application completes the job inside its own transaction. */
 ZEND_METHOD(JobQueue_Job, doneStatement)
 {
     zend_string *style = NULL;
@@ -602,7 +621,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
 
-    php_jobq_job *job = require_active(ZEND_THIS);
+    php_jobq_job *job = require_writable(ZEND_THIS);
     if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE)) {
         RETURN_THROWS();
     }
@@ -615,7 +634,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
     php_jobq_statement_make(return_value, statement);
 }
 
-/* ---- flows ----------------------------------------------------------------------------------- */
+/* ---- flows (chains, batches and graphs) ------------------------------------------------------ */
 
 ZEND_METHOD(JobQueue_Job, resultOf)
 {
@@ -627,7 +646,7 @@ ZEND_METHOD(JobQueue_Job, resultOf)
         Z_PARAM_ZVAL_OR_NULL(key_value)
     ZEND_PARSE_PARAMETERS_END();
 
-    php_jobq_job *job = require_active(ZEND_THIS);
+    php_jobq_job *job = require_writable(ZEND_THIS);
     if (!job || (key_value && php_jobq_member_key(key_value, "key", &key) == FAILURE)) {
         RETURN_THROWS();
     }
@@ -645,7 +664,7 @@ ZEND_METHOD(JobQueue_Job, addMembers)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY_HT(items)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS);
+    php_jobq_job *job = require_writable(ZEND_THIS);
     jobq_message **messages = job ? php_jobq_messages_new(items) : NULL;
     if (messages) {
         php_jobq_check(jobq_job_add_members(job->job, messages, zend_hash_num_elements(items)));
@@ -657,5 +676,5 @@ void php_jobq_register_job(void)
 {
     php_jobq_ce_job = register_class_JobQueue_Job();
     php_jobq_ce_job->create_object = create_job;
-    php_jobq_handlers_init(&handlers, offsetof(php_jobq_job, std), free_job, get_gc);
+    php_jobq_handlers_init(&object_handlers, offsetof(php_jobq_job, std), free_job, get_gc);
 }

@@ -24,8 +24,9 @@ enum { MAX_ID_DEPTH = 2 }; /* an OrderId may wrap a Uuid */
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* Shortens a long string. With its ellipsis it still exceeds MAX_STRING_BYTES, which tells the
- * library that it is incomplete and must not match a filter. */
+/* Copies UTF-8 text. A long string is cut at the first character boundary from MAX_STRING_BYTES on,
+ * and gets an ellipsis. The result thus exceeds that limit, which tells the library that it is
+ * incomplete and must not match a filter. */
 static bool copy_string(zend_string *string, zval *out)
 {
     const char *text = ZSTR_VAL(string);
@@ -70,31 +71,35 @@ static bool is_ramsey_uuid(const zend_class_entry *ce)
     return false;
 }
 
-/* An id is a Stringable that holds only scalars and other ids, and hides none of them. Other
- * objects may render a template, read a stream or load an entity in __toString(). Laravel's UUIDs
- * are ids although they refer to their codec. */
-static bool is_id(zend_object *object, int depth)
+/* Returns whether the object is a simple identifier, such as an OrderId, whose __toString() is safe
+ * to call. Other objects may render a template, read a stream or load an entity there. An
+ * identifier holds only scalars and other identifiers, and none of them is marked as sensitive. */
+static bool is_id_object(zend_object *object, int depth)
 {
     const zend_class_entry *ce = object->ce;
     if (!ce->__tostring || depth > MAX_ID_DEPTH) {
         return false;
     }
+    /* A class that customizes its serialization may be keeping a value out of the store. The UUIDs
+     * that Laravel uses do that too, but are known to be identifiers. */
     if (ce->__serialize || find_sleep(ce)) {
         return is_ramsey_uuid(ce);
     }
     for (int i = 0; i < ce->default_properties_count; i++) {
         const zval *value = OBJ_PROP_NUM(object, i);
         const bool is_scalar = Z_TYPE_P(value) >= IS_NULL && Z_TYPE_P(value) <= IS_STRING;
-        if (!is_scalar && !(Z_TYPE_P(value) == IS_OBJECT && is_id(Z_OBJ_P(value), depth + 1))) {
+        if (!is_scalar &&
+            !(Z_TYPE_P(value) == IS_OBJECT && is_id_object(Z_OBJ_P(value), depth + 1))) {
             return false;
         }
     }
     return ce->type == ZEND_USER_CLASS && !php_jobq_is_sensitive_class(ce);
 }
 
-/* The dispatch does not depend on __toString(), so its error only omits the argument. The timeout
- * of a job that is dispatching must not be lost, however. */
-static bool copy_id(zval *id, zval *out)
+/* Copies the result of __toString(). If that throws, the argument is omitted and the dispatch goes
+ * on. Only exit(), JobTimeout and JobStop propagate, because they are meant for the calling
+ * code. */
+static bool copy_id_object(zval *id, zval *out)
 {
     zend_string *text = zval_try_get_string(id);
     if (!text) {
@@ -122,13 +127,15 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
     if (instanceof_function(object->ce, php_date_get_interface_ce())) {
         return copy_date(value, out);
     }
-    if (is_id(object, /* depth */ 1)) {
-        return copy_id(value, out);
+    if (is_id_object(object, /* depth */ 1)) {
+        return copy_id_object(value, out);
     }
     if (!convert || call_user_function(NULL, NULL, convert, &converted, 1, value) == FAILURE) {
         return false;
     }
 
+    /* `convert` applies to the elements of its result but not to the result itself, which could
+     * recurse forever. */
     const bool is_copied =
         Z_TYPE(converted) > IS_NULL &&
         copy_value(&converted, Z_TYPE(converted) == IS_ARRAY ? convert : NULL, is_element, out);
@@ -227,6 +234,8 @@ static bool is_selected(const property_selection *selection, const zend_string *
     if (selection->ignored && zend_hash_exists(selection->ignored, name)) {
         return false;
     }
+    /* If the class has a #[\SensitiveParameter], any property may be derived from it. Only those
+     * named after the constructor's other parameters are safe to show. */
     if (selection->sensitive && !php_jobq_is_ordinary_parameter(selection->sensitive, name)) {
         return false;
     }
@@ -262,15 +271,15 @@ static void add_nested(HashTable *arguments, const zend_string *property, HashTa
     ZEND_HASH_FOREACH_END();
 }
 
-/* Copies a value to `arguments`, or keeps it in `maps` if it is an associative array. */
-static void add_entry(HashTable *arguments, HashTable *maps, zend_string *name, zval *value,
-                      zval *convert)
+/* Copies a value to `arguments`, or keeps it in `deferred_maps` if it is an associative array. */
+static void add_or_defer_entry(HashTable *arguments, HashTable *deferred_maps, zend_string *name,
+                               zval *value, zval *convert)
 {
     zval copy;
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_ARRAY && !zend_array_is_list(Z_ARRVAL_P(value))) {
         ZVAL_COPY(&copy, value);
-        zend_hash_update(maps, name, &copy);
+        zend_hash_update(deferred_maps, name, &copy);
     } else if (copy_value(value, convert, /* is_element */ false, &copy)) {
         zend_symtable_update(arguments, name, &copy);
     }
@@ -284,29 +293,30 @@ static void add_arguments(HashTable *arguments, HashTable *entries,
     zend_string *key;
     zend_ulong index;
     zval *value;
-    HashTable maps;
-    zend_hash_init(&maps, 0, NULL, ZVAL_PTR_DTOR, false);
+    HashTable deferred_maps;
+    zend_hash_init(&deferred_maps, 0, NULL, ZVAL_PTR_DTOR, false);
     ZEND_HASH_FOREACH_KEY_VAL_IND (entries, index, key, value) {
         if (!can_add(arguments)) {
             break;
         }
         zend_string *name = name_of(key, index);
         if (is_selected(selection, key, name)) {
-            add_entry(arguments, &maps, name, value, convert);
+            add_or_defer_entry(arguments, &deferred_maps, name, value, convert);
         }
         zend_string_release(name);
     }
     ZEND_HASH_FOREACH_END();
 
-    ZEND_HASH_FOREACH_STR_KEY_VAL (&maps, key, value) {
+    ZEND_HASH_FOREACH_STR_KEY_VAL (&deferred_maps, key, value) {
         add_nested(arguments, key, Z_ARRVAL_P(value), convert);
     }
     ZEND_HASH_FOREACH_END();
-    zend_hash_destroy(&maps);
+    zend_hash_destroy(&deferred_maps);
 }
 
-/* Returns a new reference to the properties, or NULL if they are unknown. A class that only
- * implements Serializable has a format of its own. */
+/* Returns a new reference to the object's properties, or NULL if they are unknown, and sets
+ * `sensitive` and `sleep_names` in the selection. With `as_serialized`, only what serialize() would
+ * store counts. */
 static HashTable *read_properties(zval *source, bool as_serialized, property_selection *selection)
 {
     zend_object *object = Z_OBJ_P(source);
@@ -321,7 +331,7 @@ static HashTable *read_properties(zval *source, bool as_serialized, property_sel
         zval_ptr_dtor(&result);
         return NULL;
     }
-    if (as_serialized && ce->serialize) {
+    if (as_serialized && ce->serialize) { /* the interface Serializable has an opaque format */
         return NULL;
     }
     if (as_serialized && find_sleep(ce)) {

@@ -50,16 +50,16 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
-void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload)
+void php_jobq_next_make(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload)
 {
     zval self;
     object_init_ex(&self, next_ce);
     next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ(self));
-    next->attempt = a;
+    next->attempt = attempt;
     next->position = position;
     ZVAL_NULL(&next->result);
     ZVAL_COPY(&next->payload, payload);
-    ZVAL_COPY(&next->job, &a->object);
+    ZVAL_COPY(&next->job, &attempt->object);
     zend_function *invoke = zend_hash_str_find_ptr(&next_ce->function_table, ZEND_STRL("__invoke"));
     zend_create_fake_closure(out, invoke, next_ce, next_ce, &self);
     zval_ptr_dtor(&self);
@@ -70,6 +70,7 @@ zval *php_jobq_next_result(zval *closure)
     return &PHP_JOBQ_FROM(next_object, Z_OBJ_P(zend_get_closure_this_ptr(closure)))->result;
 }
 
+/* $next($job, $payload) replaces the payload. The first argument is accepted but ignored. */
 ZEND_METHOD(JobQueue_Next, __invoke)
 {
     zval *job = NULL, *payload = NULL;
@@ -79,12 +80,14 @@ ZEND_METHOD(JobQueue_Next, __invoke)
         Z_PARAM_ZVAL(payload)
     ZEND_PARSE_PARAMETERS_END();
     next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ_P(ZEND_THIS));
-    if (Z_TYPE(next->job) != IS_OBJECT || !php_jobq_job_from(Z_OBJ(next->job))->job) {
+    const bool has_ended =
+        Z_TYPE(next->job) != IS_OBJECT || !php_jobq_job_from(Z_OBJ(next->job))->job;
+    if (has_ended) {
         php_jobq_throw_logic("$next() was called after the job had ended");
         RETURN_THROWS();
     }
-    php_jobq_chain_run(next->attempt, next->position, payload ? payload : &next->payload,
-                       return_value);
+    php_jobq_middleware_run(next->attempt, next->position, payload ? payload : &next->payload,
+                            return_value);
     if (!EG(exception)) {
         php_jobq_assign(&next->result, return_value);
     }

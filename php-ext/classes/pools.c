@@ -21,7 +21,9 @@ static zval *part_of(zval *pool, zend_ulong part)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* Each option is set in the style of its key, so that an error spells it as the user did. */
+/* Validates the `given` options of a pool by setting them in `conf`, and copies them to the array
+ * `options` under camelCase names. Keys may also be in snake_case. `conf` is told the style of
+ * each, so that an error spells it as the user did. */
 static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given)
 {
     zend_string *key;
@@ -55,18 +57,19 @@ static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given
 static zend_result read_queues(php_jobq_names *names, zval *queues)
 {
     if (!queues || Z_TYPE_P(queues) == IS_NULL) {
-        return php_jobq_names_read(names, (HashTable *)&zend_empty_array, NULL);
+        return php_jobq_queue_names_read(names, (HashTable *)&zend_empty_array, NULL);
     }
     if (Z_TYPE_P(queues) == IS_STRING) {
-        return php_jobq_names_read(names, NULL, Z_STR_P(queues));
+        return php_jobq_queue_names_read(names, NULL, Z_STR_P(queues));
     }
     return Z_TYPE_P(queues) == IS_ARRAY
-               ? php_jobq_names_read(names, Z_ARRVAL_P(queues), NULL)
+               ? php_jobq_queue_names_read(names, Z_ARRVAL_P(queues), NULL)
                : php_jobq_throw_type("queues: expected a list of strings, got %s",
                                      zend_zval_type_name(queues));
 }
 
-static zend_result read_pool(zval *checked, zend_string *name, zval *given)
+/* Validates one pool, and appends [name, queues, options] to the list `checked`. */
+static zend_result append_checked_pool(zval *checked, zend_string *name, zval *given)
 {
     php_jobq_names names = {0};
     zval pool, options;
@@ -107,7 +110,7 @@ zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
             return php_jobq_throw_usage(
                 "pools: each key must be a pool's name, as in ['mail' => ['queues' => ['mail']]]");
         }
-        if (read_pool(checked, name, given) == FAILURE) {
+        if (append_checked_pool(checked, name, given) == FAILURE) {
             return php_jobq_error_prefix("pool", name);
         }
     }
@@ -117,6 +120,8 @@ zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+/* Closes the connections that a supervisor does not need, hides DSN passwords from ps, and lets the
+ * new processes inherit the effect of nohup. */
 static void prepare_to_supervise(void)
 {
     gc_collect_cycles();
@@ -130,7 +135,7 @@ static void prepare_to_supervise(void)
 static zval *supervise_or_select(HashTable *checked, int *code_out)
 {
     const uint32_t count = zend_hash_num_elements(checked);
-    int result = 0;
+    int result = 0; /* the pool's index after SELECTED, or the exit code after ENDED */
     *code_out = -1;
     if (!php_jobq_check_can_run()) {
         return NULL;
@@ -167,6 +172,7 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
     return code;
 }
 
+/* Calls the application's $run callback, which starts a worker and must return its exit code. */
 static void call_run(zval *run, HashTable *arguments, zval *result)
 {
     call_user_function_named(NULL, NULL, run, result, 0, NULL, arguments);
@@ -176,6 +182,7 @@ static void call_run(zval *run, HashTable *arguments, zval *result)
     }
 }
 
+/* In each pool's process, calls $run($name, $queues, $options). Returns the exit code. */
 ZEND_METHOD(JobQueue_Pools, run)
 {
     HashTable *pools;
@@ -199,6 +206,9 @@ ZEND_METHOD(JobQueue_Pools, run)
     zval_ptr_dtor(&checked);
 }
 
+/* Implements --reload. The first process becomes a supervisor, which executes its own command line
+ * again whenever a file changes. In those processes, the library returns SELECTED and $run is
+ * called. */
 ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
 {
     HashTable *given_paths, *given_ignored;

@@ -3,9 +3,11 @@
  * The Queue object, which wraps the library's connection to a store, and its methods for reserving
  * jobs. The other methods are in queue_*.c.
  *
- * A method does not always act on the object itself. A view (the result of using(), see
- * queue_view.c) handles only pushes, and leaves the rest to its parent Queue. In a test,
- * replaceAll() redirects every Queue to the test's. php_jobq_queue_get() applies both rules.
+ * A method does not always act on the object on which it was called:
+ *
+ *  - $queue->using($pdo) returns a "view", a Queue that pushes through the application's database
+ *    connection. Its other methods act on the original $queue, which is its parent or root.
+ *  - In an application's tests, replaceAll() redirects every Queue to the test's own Queue.
  */
 #include "php_jobqueue.h"
 
@@ -20,7 +22,8 @@
 zend_class_entry *php_jobq_ce_queue;
 static zend_object_handlers handlers;
 
-/* Adds the object to the list of all Queues, which are disconnected before a fork. */
+/* Creates the object and adds it to the list of all Queues, which are disconnected before a fork.
+ * `link` is the address of the pointer that refers to it in that list. */
 static zend_object *create_queue(zend_class_entry *ce)
 {
     php_jobq_queue *queue = php_jobq_queue_from(php_jobq_object_new(ce, &handlers));
@@ -88,17 +91,22 @@ void php_jobq_queues_disconnect(void)
     }
 }
 
-php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
+/* Returns the Queue on which a push acts: the object itself, which may be a view, or the test's
+ * Queue. Returns NULL after throwing if that cannot be used now. */
+php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
-    /* The test helper that imitates transactions first looks for those that have ended. */
+    /* In tests, Testing\MemoryTransactions imitates transactions for the memory store. Its check()
+     * catches up with the application's commits and rollbacks before the store is used. */
     if (UNEXPECTED(Z_TYPE(JQG(test_transactions)) == IS_OBJECT) && !EG(exception)) {
         zend_call_method_with_0_params(Z_OBJ(JQG(test_transactions)), NULL, NULL, "check", NULL);
         if (EG(exception)) {
             return NULL;
         }
     }
-    if (UNEXPECTED(!queue->queue)) { /* a view of a memory store that has outlived its test */
+    /* A view of a memory store has no handle of its own. If it is used after its test has ended,
+     * its parent pushes instead. */
+    if (UNEXPECTED(!queue->queue)) {
         queue = php_jobq_queue_root(queue);
     }
     if (UNEXPECTED(php_jobq_queue_is_replaced(queue))) {
@@ -115,17 +123,18 @@ php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
     }
 
     const bool is_view = !Z_ISUNDEF(queue->parent);
-    if (is_view && !php_jobq_view_check_transaction(queue)) {
+    if (is_view && !php_jobq_view_sync_transaction(queue)) {
         return NULL;
     }
     return queue;
 }
 
+/* The same for all other methods, for which a view stands for its parent. */
 php_jobq_queue *php_jobq_queue_get(zval *object)
 {
     zval root;
     ZVAL_OBJ(&root, &php_jobq_queue_root(php_jobq_queue_from(Z_OBJ_P(object)))->std);
-    return php_jobq_queue_get_pusher(&root);
+    return php_jobq_queue_get_for_push(&root);
 }
 
 ZEND_METHOD(JobQueue_Queue, __construct)
@@ -145,7 +154,9 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         RETURN_THROWS();
     }
 
-    /* A test often gives its PDO and its Queue this DSN, which is otherwise refused. */
+    /* The library refuses "sqlite::memory:", but applications under test often give that DSN to
+     * both their PDO and their Queue. This Queue is redirected anyway, so it gets the memory
+     * store. */
     if (php_jobq_queue_is_replaced(queue) && dsn && strcmp(dsn, "sqlite::memory:") == 0) {
         dsn += strlen("sqlite::"); /* leaves "memory:" */
     }
@@ -160,7 +171,8 @@ ZEND_METHOD(JobQueue_Queue, __construct)
 
 /* ---- reserving ------------------------------------------------------------------------------- */
 
-/* A job that cannot be decoded becomes dead with its payload intact, and the next is reserved. */
+/* Sets `return_value` to the next Job, or leaves it null if there is none. A job that cannot be
+ * decoded fails permanently with its payload intact, and the next one is tried. */
 static void reserve(php_jobq_queue *queue, const php_jobq_names *names, int64_t lease_ms,
                     zval *return_value)
 {
@@ -185,7 +197,7 @@ static void reserve(php_jobq_queue *queue, const php_jobq_names *names, int64_t 
             jobq_job_free(job);
             return;
         }
-        php_jobq_record_payload_error(job);
+        php_jobq_set_job_payload_error(job);
         jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
         jobq_job_free(job);
     }
@@ -206,8 +218,8 @@ ZEND_METHOD(JobQueue_Queue, reserve)
     ZEND_PARSE_PARAMETERS_END();
 
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || php_jobq_seconds(lease, "lease", &lease_ms) == FAILURE ||
-        php_jobq_names_read(&names, list, comma_list) == FAILURE) {
+    if (!queue || php_jobq_seconds_to_ms(lease, "lease", &lease_ms) == FAILURE ||
+        php_jobq_queue_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     reserve(queue, &names, lease_ms, return_value);
@@ -216,7 +228,7 @@ ZEND_METHOD(JobQueue_Queue, reserve)
 
 /* ---- other methods --------------------------------------------------------------------------- */
 
-static int64_t counter(const void *queue, size_t i, const char **name)
+static int64_t read_counter(const void *queue, size_t i, const char **name)
 {
     return jobq_queue_counter(queue, i, name);
 }
@@ -228,7 +240,7 @@ ZEND_METHOD(JobQueue_Queue, counters)
     if (!queue) {
         RETURN_THROWS();
     }
-    php_jobq_counters(return_value, counter, queue->queue);
+    php_jobq_counters(return_value, read_counter, queue->queue);
 }
 
 ZEND_METHOD(JobQueue_Queue, on)

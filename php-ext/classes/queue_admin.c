@@ -29,7 +29,7 @@ static zend_result read_string(const jobq_parameter *parameter, uint32_t positio
                                jobq_argument *out)
 {
     const char *format = parameter->is_nullable ? "p!" : "p";
-    if (parameter->type == JOBQ_ARGUMENT_ANY_ID) {
+    if (parameter->type == JOBQ_ARGUMENT_ANY_ID) { /* a malformed id is simply not found */
         format = "s";
     }
     return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
@@ -58,7 +58,7 @@ static zend_result read_duration(const jobq_parameter *parameter, uint32_t posit
         return FAILURE;
     }
     php_jobq_camel(parameter->name, name, sizeof(name));
-    return php_jobq_seconds(seconds, name, &out->integer);
+    return php_jobq_seconds_to_ms(seconds, name, &out->integer);
 }
 
 static zend_result reject_type(uint32_t position, const char *expected, const zval *value)
@@ -78,13 +78,13 @@ static zend_result read_argument(operation_call *call, const jobq_parameter *par
             value = zend_enum_fetch_case_value(Z_OBJ_P(value));
         }
         return read_string(parameter, position, value, out);
-    case JOBQ_ARGUMENT_KEY:
+    case JOBQ_ARGUMENT_KEY: /* the name or position of a job in a chain, batch or graph */
         if (Z_TYPE_P(value) == IS_LONG) {
             convert_to_string(value);
         }
         return Z_TYPE_P(value) == IS_STRING ? read_string(parameter, position, value, out)
                                             : reject_type(position, "string|int|null", value);
-    case JOBQ_ARGUMENT_IDS:
+    case JOBQ_ARGUMENT_IDS: /* a list of ids, or a single one */
         if (Z_TYPE_P(value) == IS_ARRAY) {
             const zend_result result = php_jobq_strings_read(&call->ids, Z_ARRVAL_P(value), "ids");
             out->ids = call->ids.names;
@@ -94,11 +94,11 @@ static zend_result read_argument(operation_call *call, const jobq_parameter *par
         out->ids = &out->string;
         out->id_count = 1;
         return read_string(parameter, position, value, out);
-    case JOBQ_ARGUMENT_BOOL:
+    case JOBQ_ARGUMENT_BOOL: /* not coerced, because "no" would be true */
         out->integer = Z_TYPE_P(value) == IS_TRUE;
         return out->integer || Z_TYPE_P(value) == IS_FALSE ? SUCCESS
                                                            : reject_type(position, "bool", value);
-    case JOBQ_ARGUMENT_EXACT_INT:
+    case JOBQ_ARGUMENT_EXACT_INT: /* not coerced, because 0.9 would become 0, or "unlimited" */
         return Z_TYPE_P(value) == IS_LONG ? read_int(parameter, position, value, out)
                                           : reject_type(position, "int", value);
     case JOBQ_ARGUMENT_INT:
@@ -118,7 +118,7 @@ static void read_arguments(operation_call *call, zend_execute_data *execute_data
         const jobq_parameter *parameter = jobq_operation_parameter(call->operation, i);
         const uint32_t position = first_position + i;
         zval *value = position <= ZEND_NUM_ARGS() ? ZEND_CALL_ARG(execute_data, position) : NULL;
-        if (parameter->type == JOBQ_ARGUMENT_OPTIONS) {
+        if (parameter->type == JOBQ_ARGUMENT_OPTIONS) { /* a limit's options, as named arguments */
             call->options =
                 php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
             call->arguments[i] = (jobq_argument){.is_set = true, .options = call->options};
@@ -165,8 +165,9 @@ static void end_call(operation_call *call)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Returns an operation's result or throws its error, and frees the document. */
-static void reply(int rc, jobq_document *document, zval *return_value)
+/* Sets the method's return value or throws the operation's error, and frees the document. After an
+ * error, the document is NULL or has further properties for the exception, such as `ids`. */
+static void return_or_throw(int rc, jobq_document *document, zval *return_value)
 {
     zend_string *name;
     zval exception, properties, *value;
@@ -192,7 +193,7 @@ ZEND_FUNCTION(jobqueue_administer)
     jobq_document *document;
     if (begin_call(&call, execute_data) == SUCCESS) {
         const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
-        reply(rc, document, return_value);
+        return_or_throw(rc, document, return_value);
     }
     end_call(&call);
 }
@@ -221,29 +222,34 @@ static void set_wait_timeout_message(const char *id, double timeout)
     zend_string_release(message);
 }
 
-/* Waits for at most a second at a time. A signal that arrives just before a wait starts does not
- * interrupt that wait, so its PHP handler would otherwise be delayed until the timeout. */
+/* Waits for a job or flow to finish, by repeating the library's operation with a timeout of at most
+ * a second. That returns JOBQ_EPENDING if it has timed out. PHP's signal handlers run between the
+ * calls. With one long wait, a signal that arrived just before it would be delayed until its
+ * end. */
 ZEND_METHOD(JobQueue_Queue, wait)
 {
     operation_call call;
     jobq_document *document;
     enum { ARGUMENT_ID, ARGUMENT_TIMEOUT };
-    begin_call(&call, execute_data);
-    int64_t *interval_ms = &call.arguments[ARGUMENT_TIMEOUT].integer;
+    begin_call(&call, execute_data); /* after a failure, the pending exception skips the loop */
+    /* This argument is the caller's total timeout at first. The loop overwrites it for each
+     * call. */
+    int64_t *timeout_argument_ms = &call.arguments[ARGUMENT_TIMEOUT].integer;
 
     /* A test has no worker to wait for, so its jobs are run now. */
-    if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *interval_ms > 0 && !EG(exception)) {
+    if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *timeout_argument_ms > 0 && !EG(exception)) {
         php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
-        *interval_ms = 0;
+        *timeout_argument_ms = 0;
     }
 
-    const double timeout = (double)*interval_ms / 1000.0, deadline = php_jobq_now() + timeout;
+    const double timeout = (double)*timeout_argument_ms / 1000.0,
+                 deadline = php_jobq_now() + timeout;
     while (!EG(exception)) {
         const double remaining = deadline - php_jobq_now();
-        *interval_ms = remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, 1000);
+        *timeout_argument_ms = remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, 1000);
         const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
         if (rc != JOBQ_EPENDING) {
-            reply(rc, document, return_value);
+            return_or_throw(rc, document, return_value);
             break;
         }
         if (remaining > 0) {

@@ -40,7 +40,7 @@ static void catch_problem(const char *prefix, char problem[JOBQ_SKIP_REASON_SIZE
     }
 }
 
-/* Reads [int $deleted, string $problem], and returns the number. */
+/* Reads [int $deleted, string $problem], which $erase returns. Returns $deleted. */
 static int64_t read_result(const HashTable *result, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     const zval *count = zend_hash_index_find(result, 0), *text = zend_hash_index_find(result, 1);
@@ -50,7 +50,8 @@ static int64_t read_result(const HashTable *result, char problem[JOBQ_SKIP_REASO
     return count && Z_TYPE_P(count) == IS_LONG ? Z_LVAL_P(count) : 0;
 }
 
-/* Calls $erase(array $filter, array $erased, bool $dryRun). The ids are the keys of $erased. */
+/* Calls $erase(array $filter, array $erased, bool $dryRun), and returns how many records it
+ * deleted. The keys of $erased are the `ids` of the jobs that the library has erased. */
 static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -125,7 +126,7 @@ ZEND_METHOD(JobQueue_Internal_QueueInternals, setEraser)
         RETURN_THROWS();
     }
     ZVAL_STR(&name_value, name);
-    php_jobq_assign(&queue->eraser_name, &name_value);
+    php_jobq_assign(&queue->eraser_name, &name_value); /* keeps eraser.framework alive */
     php_jobq_assign(&queue->eraser, closure);
     jobq_eraser eraser = {.framework = ZSTR_VAL(name), .erase = erase, .user_data = queue};
     if (lister) {

@@ -72,6 +72,7 @@ static void add_member(void *state, zval *key, zval *item)
     } else if (php_jobq_message_fill_item(builder->message, item) == SUCCESS) {
         php_jobq_check(jobq_flow_add(builder->flow, builder->message, NULL, NULL, 0));
     }
+    /* A large batch is stored in chunks before the commit, so job.pushed may be due already. */
     php_jobq_fire_stored_members(builder->queue, builder->flow);
 }
 
@@ -99,6 +100,7 @@ static zend_result begin_flow(flow_builder *builder, zval *const *options)
     return builder->flow ? SUCCESS : FAILURE;
 }
 
+/* Sets the then, catch and finally jobs. An element of `callbacks` is NULL if it was not given. */
 static zend_result set_callbacks(flow_builder *builder, zval *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
@@ -128,12 +130,13 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
                                  zend_zval_type_name(jobs));
         RETURN_THROWS();
     }
+    /* In an application's tests, a helper imitates the transaction of using($pdo). */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
 
-    flow_builder builder = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
+    flow_builder builder = {.queue = php_jobq_queue_get_for_push(ZEND_THIS), .kind = kind};
     if (builder.queue && begin_flow(&builder, options) == SUCCESS &&
         set_callbacks(&builder, callbacks) == SUCCESS) {
         php_jobq_each(jobs, add_member, &builder);
@@ -163,6 +166,8 @@ ZEND_METHOD(JobQueue_Queue, graph)
 
 /* ---- for Job::addMembers() and callAll() ----------------------------------------------------- */
 
+/* Returns a NULL-terminated array with a message (a job to be pushed) for each item, or NULL after
+ * throwing. */
 jobq_message **php_jobq_messages_new(HashTable *items)
 {
     jobq_message **messages = ecalloc(zend_hash_num_elements(items) + 1, sizeof(jobq_message *));

@@ -2,6 +2,9 @@
  *
  * Queue::push(), and the conversion of a job to a message, the library's description of a job to
  * push. Each Queue reuses one message for all calls of push().
+ *
+ * pushMany(), chains and batches take each job as an "item", which is also converted here. An item
+ * is a job's name, an object with #[AsJob], or [name or object, payload, option => value, ...].
  */
 #include "php_jobqueue.h"
 
@@ -51,6 +54,7 @@ static zend_result add_context(jobq_message *message, HashTable *context)
     return SUCCESS;
 }
 
+/* Fires the event job.pushed. `job` is the name or object that was pushed. */
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {
     zval data;
@@ -66,6 +70,7 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zv
     php_jobq_fire_producer(queue, jobq_message_queue(message, queue->queue), &data);
 }
 
+/* Fires job.pushed for the jobs of a chain, batch or graph that were stored since the last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
 {
     jobq_info *member;
@@ -93,7 +98,7 @@ static zend_result set_guard(jobq_message *message, zval *value)
     return php_jobq_check(rc);
 }
 
-zend_result php_jobq_message_option(jobq_message *message, const char *name, zval *value)
+zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value)
 {
     ZVAL_DEREF(value);
     if (strcmp(name, "guard") == 0) {
@@ -122,7 +127,7 @@ static zend_result set_options(jobq_message *message, HashTable *options)
                 (zend_long)index);
         }
         if (key && (!php_jobq_option_name(key) ||
-                    php_jobq_message_option(message, ZSTR_VAL(key), value) == FAILURE)) {
+                    php_jobq_message_set_option(message, ZSTR_VAL(key), value) == FAILURE)) {
             return FAILURE;
         }
     }
@@ -160,9 +165,11 @@ zend_result php_jobq_message_fill_item(jobq_message *message, zval *item)
                                                                    : FAILURE;
 }
 
-/* Each parameter of push() after $payload is the option of its name. The types are checked here,
- * against the stub, because most calls pass only two of the thirteen parameters. */
-static zend_result set_parameters(jobq_message *message, zend_execute_data *execute_data)
+/* Sets an option for each argument of push() after $job and $payload, under the parameter's name.
+ * PHP's argument parser is not used, because most calls pass only two of the thirteen parameters.
+ * The given arguments are therefore checked here against their declared types. */
+static zend_result set_options_from_arguments(jobq_message *message,
+                                              zend_execute_data *execute_data)
 {
     for (uint32_t i = 2; i < ZEND_NUM_ARGS(); i++) {
         const zend_internal_arg_info *parameter = &EX(func)->internal_function.arg_info[i];
@@ -179,7 +186,7 @@ static zend_result set_parameters(jobq_message *message, zend_execute_data *exec
             return FAILURE;
         }
         if (Z_TYPE_P(value) != IS_NULL &&
-            php_jobq_message_option(message, parameter->name, value) == FAILURE) {
+            php_jobq_message_set_option(message, parameter->name, value) == FAILURE) {
             return FAILURE;
         }
     }
@@ -194,12 +201,13 @@ ZEND_METHOD(JobQueue_Queue, push)
         zend_wrong_parameters_count_error(1, max);
         RETURN_THROWS();
     }
+    /* In an application's tests, a helper imitates the transaction of using($pdo). */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
 
-    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get_for_push(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
     }
@@ -208,7 +216,7 @@ ZEND_METHOD(JobQueue_Queue, push)
     zval *payload = count > 1 ? ZEND_CALL_ARG(execute_data, 2) : NULL;
     jobq_message_reset(message);
     if (php_jobq_message_fill(message, job, payload) == FAILURE ||
-        set_parameters(message, execute_data) == FAILURE) {
+        set_options_from_arguments(message, execute_data) == FAILURE) {
         RETURN_THROWS();
     }
 
@@ -217,7 +225,7 @@ ZEND_METHOD(JobQueue_Queue, push)
         RETURN_THROWS();
     }
     RETVAL_STRING(jobq_message_id(message));
-    if (rc == JOBQ_PUSH_STORED) {
+    if (rc == JOBQ_PUSH_STORED) { /* not for a duplicate of an existing job */
         php_jobq_fire_pushed(queue, message, job);
     }
 }

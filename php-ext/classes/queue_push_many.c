@@ -2,6 +2,9 @@
  *
  * Queue::pushMany(): pushes an iterable in chunks, with a separate result for each item. If a
  * generator throws, the items that it has yielded are stored before the exception propagates.
+ *
+ * An item's result is its job's id, or the exception that rejected it. The results are returned as
+ * one list, or passed to the optional callback after each chunk.
  */
 #include "php_jobqueue.h"
 
@@ -10,12 +13,12 @@
 typedef struct {
     php_jobq_queue *queue;
     jobq_bulk *chunk;
-    /* For each item since the last flush, including those that were rejected at once: */
-    zval names[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
-    zval outcomes[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
+    /* For each item of the current chunk, including those that were too invalid to send: */
+    zval item_jobs[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
+    zval item_results[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
     uint32_t item_count;
-    zval *on_chunk; /* NULL: everything is gathered in `results` */
-    zval results;
+    zval *on_chunk; /* the callback, or NULL */
+    zval results;   /* the list for the callback, or else for the return value */
 } bulk_push;
 
 /* ---- one chunk ------------------------------------------------------------------------------- */
@@ -23,32 +26,32 @@ typedef struct {
 static void reset_chunk(bulk_push *push)
 {
     for (uint32_t i = 0; i < push->item_count; i++) {
-        php_jobq_unset(&push->outcomes[i]);
-        php_jobq_unset(&push->names[i]);
+        php_jobq_unset(&push->item_results[i]);
+        php_jobq_unset(&push->item_jobs[i]);
     }
     push->item_count = 0;
 }
 
-/* Appends the id or exception of each item of the sent chunk to the results, in the items'
- * order. */
+/* After a chunk was sent, fires job.pushed for its stored jobs and appends each item's result to
+ * `results`, in the items' order. If there is a callback, it gets that list, which starts anew. */
 static void report_results(bulk_push *push)
 {
     const jobq_message *message;
     int64_t position;
     while (!EG(exception) && (message = jobq_bulk_result(push->chunk, &position))) {
         if (jobq_message_result(message) < 0) {
-            php_jobq_error_make(&push->outcomes[position], jobq_message_error(message));
+            php_jobq_error_make(&push->item_results[position], jobq_message_error(message));
         } else {
-            ZVAL_STRING(&push->outcomes[position], jobq_message_id(message));
+            ZVAL_STRING(&push->item_results[position], jobq_message_id(message));
         }
         if (jobq_message_result(message) == JOBQ_PUSH_STORED) {
-            php_jobq_fire_pushed(push->queue, message, &push->names[position]);
+            php_jobq_fire_pushed(push->queue, message, &push->item_jobs[position]);
         }
     }
 
     for (uint32_t i = 0; i < push->item_count && !EG(exception); i++) {
-        add_next_index_zval(&push->results, &push->outcomes[i]);
-        ZVAL_UNDEF(&push->outcomes[i]);
+        add_next_index_zval(&push->results, &push->item_results[i]);
+        ZVAL_UNDEF(&push->item_results[i]);
     }
     reset_chunk(push);
     if (push->on_chunk) {
@@ -60,7 +63,7 @@ static void report_results(bulk_push *push)
     }
 }
 
-static void flush(bulk_push *push)
+static void send_chunk(bulk_push *push)
 {
     if (push->item_count == 0) {
         return;
@@ -75,10 +78,12 @@ static void flush(bulk_push *push)
 
 /* ---- one item -------------------------------------------------------------------------------- */
 
+/* Adds an item to the chunk, and sends the chunk when it is full. If the item has an invalid
+ * payload or option, the exception becomes its result. */
 static void add_item(void *state, zval *key, zval *item)
 {
     bulk_push *push = state;
-    bool full = false;
+    bool is_full = false;
     (void)key;
     if (!php_jobq_check_item(item)) { /* a programming error, which fails the whole call */
         return;
@@ -90,21 +95,21 @@ static void add_item(void *state, zval *key, zval *item)
         return;
     }
     if (php_jobq_message_fill_item(message, item) == FAILURE) {
-        if (zend_is_unwind_exit(EG(exception))) {
+        if (zend_is_unwind_exit(EG(exception))) { /* user code has called exit() */
             return;
         }
-        php_jobq_error_take(&push->outcomes[push->item_count]);
+        php_jobq_catch(&push->item_results[push->item_count]);
     } else {
         zval *name = Z_TYPE_P(item) == IS_ARRAY
                          ? zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB)
                          : item;
-        ZVAL_COPY_DEREF(&push->names[push->item_count], name);
-        full = jobq_bulk_add(push->chunk, push->item_count);
+        ZVAL_COPY_DEREF(&push->item_jobs[push->item_count], name);
+        is_full = jobq_bulk_add(push->chunk, push->item_count);
     }
 
     push->item_count++;
-    if (push->item_count == JOBQ_PUSH_CHUNK || full) {
-        flush(push);
+    if (push->item_count == JOBQ_PUSH_CHUNK || is_full) {
+        send_chunk(push);
     }
 }
 
@@ -118,7 +123,7 @@ static void finish(bulk_push *push, zval *out)
     bool is_exiting = pending && zend_is_unwind_exit(pending);
     if (!is_exiting) {
         EG(exception) = NULL;
-        flush(push);
+        send_chunk(push);
         if (EG(exception)) {
             zend_exception_set_previous(EG(exception), pending);
         } else {
@@ -142,11 +147,12 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         Z_PARAM_FUNC_OR_NULL(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
 
+    /* In an application's tests, a helper imitates the transaction of using($pdo). */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
-    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get_for_push(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
     }

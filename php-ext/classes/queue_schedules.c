@@ -24,11 +24,12 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     if (!queue) {
         RETURN_THROWS();
     }
-    /* `context` is the only named argument that belongs to the message instead of the options. */
+    /* The message describes the job that the schedule pushes. It takes the named argument
+     * `context`, and all others are options of the schedule. */
     zval *context = options ? zend_hash_str_find(options, ZEND_STRL("context")) : NULL;
     jobq_message_reset(queue->message);
     if (php_jobq_message_fill(queue->message, job, payload) == FAILURE ||
-        (context && php_jobq_message_option(queue->message, "context", context) == FAILURE)) {
+        (context && php_jobq_message_set_option(queue->message, "context", context) == FAILURE)) {
         RETURN_THROWS();
     }
 
@@ -43,9 +44,9 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     RETURN_BOOL(rc != JOBQ_SCHEDULE_UNCHANGED);
 }
 
-/* Reads a date as Unix time, or the current time if `date` is NULL. Returns -1, which the library
- * rejects, if the date is not initialized or too far from the present. */
-static int64_t read_after(zval *date)
+/* Returns a date as Unix time in milliseconds, or the current time if `date` is NULL. Returns -1,
+ * which the library rejects, if the date is uninitialized, before 1970 or too large. */
+static int64_t date_to_ms(zval *date)
 {
     int64_t seconds = (int64_t)time(NULL);
     uint32_t microseconds = 0;
@@ -71,7 +72,7 @@ ZEND_METHOD(JobQueue_Queue, previewSchedule)
     ZEND_PARSE_PARAMETERS_END();
 
     jobq_conf *conf = php_jobq_conf_of_arguments(JOBQ_SCOPE_SCHEDULE, names, values);
-    const int listed = conf ? jobq_schedule_preview(conf, read_after(after), count, runs) : 0;
+    const int listed = conf ? jobq_schedule_preview(conf, date_to_ms(after), count, runs) : 0;
     php_jobq_check(listed);
     jobq_conf_free(conf);
     array_init(return_value);

@@ -39,12 +39,14 @@ static bool call_pdo(zval *object, const char *method, zval *first, zval *second
     return !EG(exception);
 }
 
-/* Freeing the statement also discards the second result of a CALL. */
+/* Prepares and executes the SQL on the view's PDO, and fetches all rows. The statement is freed at
+ * once, which also discards the extra result that MySQL sends for a stored procedure. */
 static void query_pdo(php_jobq_queue *view, zval *sql, zval *params, zval *rows)
 {
     zval statement, executed, mode, options;
     array_init(&options);
-    if (strcmp(jobq_queue_driver(view->queue), "postgresql") == 0) { /* one round trip, not three */
+    /* A server-side prepared statement would take three round trips instead of one. */
+    if (strcmp(jobq_queue_driver(view->queue), "postgresql") == 0) {
         add_index_bool(&options, PDO_PGSQL_ATTR_DISABLE_PREPARES, true);
     }
     ZVAL_UNDEF(&statement);
@@ -92,7 +94,8 @@ static void add_rows(jobq_rows *out, zval *rows)
     ZEND_HASH_FOREACH_END();
 }
 
-/* Runs the statement and adds its rows to `out`. The connection may throw. */
+/* Runs the statement and adds its rows to `out`. The connection may throw. `is_executing` makes the
+ * view reject a push from inside the connection's code, because it is not reentrant. */
 static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_rows *out)
 {
     enum { SQL, PARAMS, ARGUMENT_COUNT };
@@ -116,14 +119,16 @@ static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_ro
     zval_ptr_dtor(&pair);
 }
 
-/* The view's jobq_execute_fn. */
+/* The library calls this for each statement. It returns false if the statement failed, and leaves
+ * the exception pending. If the library recovers from that failure, it calls this with a NULL
+ * statement to discard the exception. */
 static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *out)
 {
     zend_object *pending = EG(exception);
     if (pending && zend_is_unwind_exit(pending)) { /* exit() was called */
         return false;
     }
-    if (!statement) { /* the library has recovered from the failure of an earlier statement */
+    if (!statement) {
         zend_clear_exception();
         return true;
     }
@@ -163,10 +168,11 @@ static void check_pdo_driver(zval *pdo, const jobq_queue *queue)
     zval_ptr_dtor(&name);
 }
 
-/* Returns the same number as long as using() gets the same object, so that the library checks the
- * connection's database only once. PHP reuses an object's handle and address, so objects are
- * compared by their WeakReference, of which each has only one. */
-static uint64_t connection_id(php_jobq_queue *parent, zval *connection)
+/* Numbers the connections given to using(), so that the library need not check again that a known
+ * one leads to the store's database. The number stays the same while using() gets the same object,
+ * and 0 means unknown. PHP reuses an object's address, so objects are compared by their
+ * WeakReference, of which each has only one. */
+static uint64_t assign_connection_id(php_jobq_queue *parent, zval *connection)
 {
     zval reference;
     if (Z_TYPE_P(connection) != IS_OBJECT) {
@@ -181,7 +187,11 @@ static uint64_t connection_id(php_jobq_queue *parent, zval *connection)
     return parent->last_connection_id;
 }
 
-bool php_jobq_view_check_transaction(php_jobq_queue *view)
+/* Before a push, tells the library whether the connection is in a transaction, in which case it
+ * applies unique keys only after the commit. The answer comes from the second argument of using(),
+ * or else from the PDO. Without either, a transaction is assumed. Returns false after an
+ * exception. */
+bool php_jobq_view_sync_transaction(php_jobq_queue *view)
 {
     zval *pdo = &view->connection, attribute, is_open, autocommits;
     ZVAL_TRUE(&is_open);
@@ -208,8 +218,9 @@ bool php_jobq_view_check_transaction(php_jobq_queue *view)
     return !EG(exception);
 }
 
-/* A test's memory store runs no SQL, so a helper imitates transactions. This calls its method
- * push($method, $arguments, $connection[, $inTransaction]). */
+/* Replaces a view's push methods in an application's tests. The memory store runs no SQL, so
+ * Testing\MemoryTransactions imitates transactions. This forwards the running method's call to that
+ * helper's push($method, $arguments, $connection[, $inTransaction]). */
 void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
 {
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
@@ -254,6 +265,8 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (!parent) {
         RETURN_THROWS();
     }
+    /* The memory store cannot join a transaction, so it needs a view only if the test helper is
+     * active. Such a view just holds the arguments for that helper. */
     const bool in_memory = strcmp(jobq_queue_driver(parent->queue), "memory") == 0;
     if (in_memory && Z_TYPE(JQG(test_transactions)) != IS_OBJECT) {
         RETURN_OBJ_COPY(&parent->std);
@@ -271,8 +284,9 @@ ZEND_METHOD(JobQueue_Queue, using)
     }
 
     view->message = jobq_message_new();
-    if (!view->message || jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
-                                        connection_id(parent, connection), &view->queue) < 0) {
+    if (!view->message ||
+        jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
+                      assign_connection_id(parent, connection), &view->queue) < 0) {
         php_jobq_throw_last();
     } else if (is_pdo(connection)) {
         check_pdo_driver(connection, parent->queue);

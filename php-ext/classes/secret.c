@@ -70,6 +70,7 @@ static bool parse_key(const char *text, size_t n, secret_key *out)
  * all keys, so that a mistake in a new one shows before anything is encrypted with it. */
 static bool find_key(const char *ciphertext, secret_key *out)
 {
+    /* Keys from Secret::useKeys() replace those of the environment. */
     const char *text =
         JQG(secret_keys) ? ZSTR_VAL(JQG(secret_keys)) : php_jobq_environment_get("JOBQUEUE_KEYS");
     bool is_found = false;
@@ -114,7 +115,7 @@ static void call_openssl(const char *name, const char *data, size_t n, const sec
     add_next_index_stringl(&arguments, nonce, NONCE_SIZE);
     Z_ADDREF_P(tag);
     add_next_index_zval(&arguments, tag);
-    add_next_index_string(&arguments, key->prefix);
+    add_next_index_string(&arguments, key->prefix); /* the additional authenticated data */
     zend_call_known_function(function, NULL, NULL, out, 0, NULL, Z_ARRVAL(arguments));
     zval_ptr_dtor(&arguments);
 }
@@ -207,6 +208,7 @@ ZEND_METHOD(JobQueue_Secret, reveal)
 
     zend_string_release(raw);
     if (Z_TYPE_P(return_value) == IS_STRING) {
+        /* From now on, the library masks this plaintext in the running job's errors and log. */
         php_jobq_check(jobq_secret_register(Z_STRVAL_P(return_value), Z_STRLEN_P(return_value)));
     } else if (!EG(exception)) {
         throw_invalid("Secret: authentication failed, because the ciphertext was changed");

@@ -44,6 +44,7 @@ bool php_jobq_is_sensitive_parameter(const zend_class_entry *ce, const zend_stri
     return has_parameter(ce, name, /* marked */ true);
 }
 
+/* Returns whether some constructor has this parameter, and none marks it as sensitive. */
 bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_string *name)
 {
     return has_parameter(ce, name, /* marked */ false) &&
@@ -56,6 +57,7 @@ static void add_container(HashTable *found, zval *value)
 {
     ZVAL_DEINDIRECT(value);
     ZVAL_DEREF(value);
+    /* An array without a reference count is a constant, which holds no objects. */
     if (Z_TYPE_P(value) == IS_OBJECT || (Z_TYPE_P(value) == IS_ARRAY && Z_REFCOUNTED_P(value))) {
         zend_hash_index_add(found, (uintptr_t)Z_COUNTED_P(value) / ZEND_MM_ALIGNMENT, value);
     }
@@ -82,7 +84,8 @@ static void add_contents(HashTable *found, zval container)
     }
 }
 
-/* A breadth-first search, because objects can form cycles and long chains. */
+/* Returns whether the value is or refers to an object of a sensitive class. The search is not
+ * recursive, because objects can form cycles and long chains. */
 bool php_jobq_contains_sensitive(zval *value)
 {
     HashTable found;
@@ -103,7 +106,7 @@ bool php_jobq_contains_sensitive(zval *value)
 
 /* Tells the library to mask each string in a value. `containers_left` limits the arrays and objects
  * that are visited, because they may form cycles. */
-static void add_hidden_strings(jobq_job *job, zval *value, int *containers_left)
+static void mask_strings(jobq_job *job, zval *value, int *containers_left)
 {
     zval *element;
     ZVAL_DEREF(value);
@@ -111,17 +114,17 @@ static void add_hidden_strings(jobq_job *job, zval *value, int *containers_left)
         jobq_job_add_hidden_value(job, (jobq_slice){Z_STRVAL_P(value), Z_STRLEN_P(value)});
     } else if (Z_TYPE_P(value) == IS_ARRAY && (*containers_left)-- > 0) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(value), element) {
-            add_hidden_strings(job, element, containers_left);
+            mask_strings(job, element, containers_left);
         }
         ZEND_HASH_FOREACH_END();
     } else if (Z_TYPE_P(value) == IS_OBJECT && (*containers_left)-- > 0) {
         for (int i = 0; i < Z_OBJCE_P(value)->default_properties_count; i++) {
-            add_hidden_strings(job, OBJ_PROP_NUM(Z_OBJ_P(value), i), containers_left);
+            mask_strings(job, OBJ_PROP_NUM(Z_OBJ_P(value), i), containers_left);
         }
     }
 }
 
-static void add_sensitive_properties(jobq_job *job, zend_object *object)
+static void mask_sensitive_properties(jobq_job *job, zend_object *object)
 {
     zend_string *name;
     zend_property_info *info;
@@ -131,12 +134,14 @@ static void add_sensitive_properties(jobq_job *job, zend_object *object)
         const bool has_value =
             !(info->flags & ZEND_ACC_STATIC) && info->offset != VIRTUAL_PROPERTY_OFFSET;
         if (has_value && php_jobq_is_sensitive_parameter(object->ce, name)) {
-            add_hidden_strings(job, OBJ_PROP(object, info->offset), &containers_left);
+            mask_strings(job, OBJ_PROP(object, info->offset), &containers_left);
         }
     }
     ZEND_HASH_FOREACH_END();
 }
 
+/* Finds all sensitive objects in the value, and masks their marked strings in the job's errors and
+ * log. */
 ZEND_METHOD(JobQueue_Internal_Arguments, maskSensitive)
 {
     zend_object *job;
@@ -152,7 +157,7 @@ ZEND_METHOD(JobQueue_Internal_Arguments, maskSensitive)
     for (uint32_t i = 0; i < zend_hash_num_elements(&found); i++) {
         const zval next = *ZEND_HASH_ELEMENT(&found, i);
         if (Z_TYPE(next) == IS_OBJECT && php_jobq_is_sensitive_class(Z_OBJCE(next))) {
-            add_sensitive_properties(php_jobq_job_from(job)->job, Z_OBJ(next));
+            mask_sensitive_properties(php_jobq_job_from(job)->job, Z_OBJ(next));
         }
         add_contents(&found, next);
     }

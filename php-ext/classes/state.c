@@ -8,6 +8,7 @@
 
 zend_class_entry *php_jobq_ce_state;
 
+/* In the order of jobq_state. An unknown state is shown as Dead. */
 static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserved",
                                                     "Done",  "Dead",    "Blocked"};
 

@@ -7,10 +7,16 @@
  *     RUNNING             call the step's function, and store its result or exception
  *     DONE, FAILED        an earlier run has stored the outcome, so return or throw that
  *     UNDO                call the step's undo, the function that reverses it
- *     SUSPENDED, SKIPPED  end this run; the job continues later, for example after a sleep
+ *     SUSPENDED           end this run; the job continues later, for example after a sleep
+ *     SKIPPED             end this run; the job is being undone, and this step has no outcome
  *
  * end_run() leaves the handler by unwinding PHP's stack with an exception that cannot be caught.
  * The unwinding stops at a "boundary": the place where the worker or an adapter called the handler.
+ *
+ * A step can save its progress with checkpoint(), and its next try gets that value as its cursor.
+ * Sleeps, waits for a signal (a message from Queue::signal()) and calls of child jobs are steps
+ * too. When a job gives up, further runs call the undos of its steps, newest first, and then it
+ * fails.
  */
 #include "php_jobqueue.h"
 
@@ -27,23 +33,23 @@ typedef struct {
     jobq_step step;
     php_jobq_job *job;  /* NULL once the step's function has ended */
     jobq_conf *options; /* borrowed while `job` is set */
-    bool is_detached;   /* created with `new`, so it stores nothing */
+    bool is_standalone; /* created with `new`, as in a unit test; it stores nothing */
     zend_object std;
 } step_object;
 
 static zend_class_entry *step_ce;
-static zend_object_handlers handlers;
+static zend_object_handlers object_handlers;
 static const php_jobq_declared no_type;
 
 /* ---- values and exceptions ------------------------------------------------------------------- */
 
-/* Returns NULL for a job from Queue::reserve(). */
+/* Returns the worker's state for the job's run, or NULL for a job from Queue::reserve(). */
 static php_jobq_attempt *attempt_of(const php_jobq_job *job)
 {
     return JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
 }
 
-/* `encoded` may be NULL, which is no value. */
+/* Wraps MessagePack bytes for the library, without copying them. NULL stands for "no value". */
 static jobq_step_value value_of(const zend_string *encoded)
 {
     return (jobq_step_value){encoded ? ZSTR_VAL(encoded) : NULL, encoded ? ZSTR_LEN(encoded) : 0,
@@ -63,6 +69,8 @@ static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *ty
     return attempt && jobq_worker_maps_as_objects(attempt->worker->worker, attempt->job);
 }
 
+/* Decodes a stored value, or sets `out` to null if there is none. `job` only supplies the option
+ * `maps`. If it is NULL, maps become arrays. */
 static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *out)
 {
     const bool as_objects = maps_as_objects(job, &no_type);
@@ -88,7 +96,8 @@ static zend_result decode_result(const php_jobq_job *job, const char *name,
 }
 
 /* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
- * a boundary, that would silently end the script. */
+ * a boundary, that would silently end the script, so a LogicException is thrown instead. Always
+ * returns FAILURE. */
 static zend_result end_run(php_jobq_job *job, const char *name)
 {
     const php_jobq_attempt *attempt = attempt_of(job);
@@ -99,7 +108,8 @@ static zend_result end_run(php_jobq_job *job, const char *name)
             name);
     }
     if (EG(active_fiber) && attempt && attempt->worker->child) {
-        /* The event loop that resumed the fiber is unwound too, and may be unusable afterwards. */
+        /* The event loop that resumed the fiber is unwound too, and may be unusable afterwards. The
+         * worker therefore replaces this process. */
         jobq_worker_retire(attempt->worker->worker,
                            ZEND_STRL("a job was suspended inside a fiber"));
     }
@@ -119,6 +129,7 @@ void php_jobq_job_leave_boundary(php_jobq_job *job)
     }
 }
 
+/* Calls a function as a boundary. Returns its result, or null if a step has ended the run. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
 {
     zval *object;
@@ -141,14 +152,18 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
     php_jobq_job_leave_boundary(job);
 }
 
-/* Follows each library call for a step. Throws if `rc` is an error, and ends the run if the job
- * is now suspended. The library reports a timeout or stop request as a lost lease, so that
- * error is converted back to JobTimeout or JobStop. */
-static zend_result check_step(php_jobq_job *job, const char *name, int rc, const jobq_step *step)
+/* Handles the result of a library call for a step. Returns SUCCESS if the handler may continue, and
+ * refreshes the Job's counters, which a stored step resets. Throws if `rc` is an error, and ends
+ * the run if the step is SUSPENDED or SKIPPED. */
+static zend_result continue_or_end_run(php_jobq_job *job, const char *name, int rc,
+                                       const jobq_step *step)
 {
+    /* The library also returns JOBQ_ELEASE after a timeout or stop request, for which the handler
+     * must get JobTimeout or JobStop. The first call throws a new interruption, and the second
+     * repeats one that the handler has caught. */
     php_jobq_attempt *attempt = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
     if (attempt) {
-        php_jobq_attempt_interrupt(attempt);
+        php_jobq_throw_if_interrupted(attempt);
     }
     if (attempt && !EG(exception)) {
         php_jobq_throw_interrupt(attempt->interrupt, attempt->job);
@@ -176,8 +191,9 @@ static void throw_step_failed(const char *name, const jobq_step *step)
 
 /* ---- preconditions --------------------------------------------------------------------------- */
 
-/* Throws unless the run may store progress now. Runs user code. */
-static zend_result check_can_store(php_jobq_job *job, const char *name)
+/* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. It calls the
+ * adapter's `step_guard`, which throws if the framework has a transaction open. */
+static zend_result ensure_can_store(php_jobq_job *job, const char *name)
 {
     zval argument;
     if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
@@ -195,12 +211,14 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
                                     name);
     }
-    if (job->decided && job->running_step) {
+    /* If the step's own function has called release(), fail() or delete(), its result is
+     * dropped. */
+    if (job->is_outcome_set && job->running_step) {
         return end_run(job, name);
     }
-    if (job->decided) {
+    if (job->is_outcome_set) {
         return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
-                                    name, jobq_outcome_name(job->decision));
+                                    name, jobq_outcome_name(job->outcome));
     }
 
     const php_jobq_attempt *attempt = attempt_of(job);
@@ -220,7 +238,7 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
 static php_jobq_job *require_can_begin(zval *self, const char *name)
 {
     php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
-    if (check_can_store(job, name) == FAILURE) {
+    if (ensure_can_store(job, name) == FAILURE) {
         return NULL;
     }
     if (job->running_step) {
@@ -240,7 +258,7 @@ ZEND_METHOD(JobQueue_Job, isSuspended)
     ZEND_PARSE_PARAMETERS_NONE();
     const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
     RETURN_BOOL(job->job ? jobq_job_is_suspended(job->job)
-                         : job->decision == JOBQ_OUTCOME_SUSPENDED);
+                         : job->outcome == JOBQ_OUTCOME_SUSPENDED);
 }
 
 ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
@@ -259,7 +277,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
 
 /* If the pending exception has the class `ce`, wraps it in an InvalidStepValue, after which the
  * job is not retried. */
-static void reject_value(const char *name, const zend_class_entry *ce)
+static void wrap_as_invalid_value(const char *name, const zend_class_entry *ce)
 {
     if (instanceof_function(EG(exception)->ce, ce)) {
         zend_throw_exception_ex(php_jobq_ce_invalid_step_value, 0,
@@ -274,36 +292,40 @@ static zend_result store_value(step_object *self, const php_jobq_declared *type,
                                int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
     php_jobq_job *job = self->job;
-    if (check_can_store(job, job->running_step) == FAILURE) {
+    if (ensure_can_store(job, job->running_step) == FAILURE) {
         return FAILURE;
     }
     zval plain;
     ZVAL_NULL(&plain);
     const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
     php_jobq_flatten(type, value, &top, &plain,
-                     maps_as_objects(job, type) ? PHP_JOBQ_EXACT_WITH_STDCLASS : PHP_JOBQ_EXACT);
+                     maps_as_objects(job, type) ? PHP_JOBQ_LOSSLESS_OR_STDCLASS
+                                                : PHP_JOBQ_LOSSLESS);
     zend_string *encoded = EG(exception) ? NULL : php_jobq_encode_string(&plain, "value");
     zval_ptr_dtor(&plain);
     if (!encoded) {
-        reject_value(job->running_step, zend_ce_throwable); /* toPayload() may throw anything */
+        /* Any exception counts here, because toPayload() is user code. */
+        wrap_as_invalid_value(job->running_step, zend_ce_throwable);
         return FAILURE;
     }
 
     const int rc = write(job->job, &self->step, value_of(encoded));
-    if (check_step(job, job->running_step, rc, &self->step) == SUCCESS) {
+    if (continue_or_end_run(job, job->running_step, rc, &self->step) == SUCCESS) {
         decode_result(job, job->running_step, type, value_of(encoded), out);
     } else {
-        reject_value(job->running_step, php_jobq_ce_payload_error);
+        wrap_as_invalid_value(job->running_step, php_jobq_ce_payload_error);
     }
     zend_string_release(encoded);
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Returns the library's return code. */
+/* Stores the exception as a failed try of the step, and returns the library's return code. The
+ * delay of a RetryAfter replaces the step's backoff. */
 static int store_failure(step_object *self, zend_object *thrown)
 {
     zval rv, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
-    const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING; /* as in PDO */
+    /* The code of a PDOException is a string. */
+    const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING;
     zend_string *encoded = has_code ? php_jobq_encode_string(code, "code") : NULL;
     if (instanceof_function(thrown->ce, php_jobq_ce_retry_after)) {
         php_jobq_conf_set(
@@ -349,37 +371,38 @@ static void handle_failure(step_object *self)
     if (!is_failure_of_step(job)) {
         return;
     }
-    if (job->decided) {
-        php_jobq_report_exception("a step that had already set the job's outcome");
+    if (job->is_outcome_set) {
+        php_jobq_catch_and_log("a step that had already set the job's outcome");
         end_run(job, job->running_step);
         return;
     }
 
-    php_jobq_error_take(&thrown);
+    php_jobq_catch(&thrown);
     if (attempt) { /* an open transaction would block the store */
         zend_tmp_string_release(
             php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true));
     }
 
     const int rc = store_failure(self, Z_OBJ(thrown));
-    if (check_step(job, job->running_step, rc, &self->step) == SUCCESS) {
+    if (continue_or_end_run(job, job->running_step, rc, &self->step) == SUCCESS) {
         end_run(job, job->running_step);
-    } else if (attempt && rc == 0) {
+    } else if (attempt && rc == 0) { /* the job is suspended until the step's next try */
         php_jobq_assign(&attempt->exception, &thrown); /* for the listeners of job.suspended */
     }
     zval_ptr_dtor(&thrown);
 }
 
-/* Replaces the pending InvalidStepValue by a step that is done without a result. */
+/* Catches the pending InvalidStepValue, and stores the step as done without a result. Its function
+ * has succeeded, and so must not run again. */
 static void store_without_result(step_object *self)
 {
     zval thrown, rv;
     php_jobq_job *job = self->job;
-    php_jobq_error_take(&thrown);
+    php_jobq_catch(&thrown);
     const zval *message = php_jobq_exception_property(Z_OBJ(thrown), ZEND_STR_MESSAGE, &rv);
     const int rc = jobq_job_step_done_without_result(job->job, &self->step, Z_STRVAL_P(message));
     zval_ptr_dtor(&thrown);
-    check_step(job, job->running_step, rc, &self->step);
+    continue_or_end_run(job, job->running_step, rc, &self->step);
 }
 
 /* The function of a step, or its undo. */
@@ -388,7 +411,7 @@ typedef struct {
     zend_fcall_info_cache fcc;
 } step_function;
 
-static bool takes_step(const step_function *function)
+static bool has_step_parameter(const step_function *function)
 {
     const zend_function *handler = function->fcc.function_handler; /* NULL for __call() */
     return handler && handler->common.required_num_args > 0;
@@ -419,13 +442,14 @@ static void leave_function(step_object *self, zval *result)
     job->running_step = NULL;
 }
 
-/* Stores the failure if the function throws, or if an exception is pending already. */
+/* Calls a step's function or undo, with the Step `object` if it asks for that. If it throws, or if
+ * an exception is pending already, this stores the failure and returns FAILURE. */
 static zend_result call_function(zval *object, step_function *function, zval *result)
 {
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
     char key[JOBQ_STEP_KEY_SIZE];
     ZVAL_UNDEF(result);
-    if (takes_step(function) &&
+    if (has_step_parameter(function) &&
         php_jobq_check(jobq_job_step_key(self->job->job, &self->step, key)) == SUCCESS) {
         ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_KEY), key);
     }
@@ -433,7 +457,7 @@ static zend_result call_function(zval *object, step_function *function, zval *re
         decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR));
     }
 
-    const uint32_t argument_count = takes_step(function) ? 1 : 0;
+    const uint32_t argument_count = has_step_parameter(function) ? 1 : 0;
     if (EG(exception) ||
         php_jobq_call(&function->fci.function_name, argument_count, object, result) == FAILURE) {
         handle_failure(self);
@@ -442,6 +466,7 @@ static zend_result call_function(zval *object, step_function *function, zval *re
     return SUCCESS;
 }
 
+/* Runs a RUNNING step, stores its outcome, and updates *step. */
 static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
                          step_function *function, const php_jobq_declared *type, jobq_conf *options,
                          zval *return_value)
@@ -460,7 +485,9 @@ static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
     leave_function(self, &result);
 }
 
-/* Always ends the run or throws. An exception from decoding `step_result` fails the undo. */
+/* Calls a step's undo and stores its outcome. A run performs only one undo, so this always ends the
+ * run or throws. If the caller could not decode `step_result`, that pending exception counts as the
+ * undo's failure. */
 static void run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
                      step_function *undo, jobq_conf *options, zval *step_result)
 {
@@ -470,9 +497,9 @@ static void run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
         ZVAL_COPY(OBJ_PROP_NUM(&self->std, P_RESULT), step_result);
     }
     if (call_function(&object, undo, &ignored) == SUCCESS &&
-        check_can_store(job, name) == SUCCESS) {
-        check_step(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)),
-                   &self->step);
+        ensure_can_store(job, name) == SUCCESS) {
+        continue_or_end_run(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)),
+                            &self->step);
     }
     leave_function(self, &ignored);
 }
@@ -483,11 +510,12 @@ static zend_result begin_step(php_jobq_job *job, const char *name, const step_fu
     const int rc = ZEND_FCI_INITIALIZED(undo->fci)
                        ? jobq_job_step_begin_with_undo(job->job, name, options, step_out)
                        : jobq_job_step_begin(job->job, name, options, step_out);
-    return check_step(job, name, rc, step_out);
+    return continue_or_end_run(job, name, rc, step_out);
 }
 
-static void undo_function(php_jobq_job *job, const char *name, const jobq_step *step,
-                          step_function *undo, const php_jobq_declared *type, jobq_conf *options)
+static void run_undo_with_stored_result(php_jobq_job *job, const char *name, const jobq_step *step,
+                                        step_function *undo, const php_jobq_declared *type,
+                                        jobq_conf *options)
 {
     zval result;
     ZVAL_NULL(&result);
@@ -535,21 +563,22 @@ ZEND_METHOD(JobQueue_Job, step)
     if (step.state == JOBQ_STEP_RUNNING) {
         run_function(job, name, &step, &function, &type, options, return_value);
     } else if (step.state == JOBQ_STEP_UNDO) {
-        undo_function(job, name, &step, &undo, &type, options);
+        run_undo_with_stored_result(job, name, &step, &undo, &type, options);
     } else if (step.state == JOBQ_STEP_FAILED) {
         throw_step_failed(name, &step);
-    } else if (!step.error_class) {
+    } else if (!step.error_class) { /* DONE, with a result */
         decode_result(job, name, &type, step.value, return_value);
     }
 
-    /* If the result could not be stored, that is an error only if the caller uses it (USED_RET). An
- * arrow function often returns a value that nobody wants. */
+    /* A DONE step has an `error_class` if its result could not be stored. That is an error only if
+     * the caller uses the result (USED_RET), because an arrow function often returns one by
+     * accident. */
     if (step.error_class && !EG(exception) && USED_RET()) {
         php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
                              step.error_message);
     }
     if (EG(exception) && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
-        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception));
+        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception)); /* require_can_begin() rethrows it */
     }
     jobq_conf_free(options);
 }
@@ -588,7 +617,7 @@ ZEND_METHOD(JobQueue_Step, __construct)
     zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("key"), &key);
     zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("result"), result);
     zval_ptr_dtor(&key);
-    PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
+    PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_standalone = !EG(exception);
 }
 
 ZEND_METHOD(JobQueue_Internal_StepInternals, encode)
@@ -618,7 +647,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         Z_PARAM_ZVAL(cursor)
     ZEND_PARSE_PARAMETERS_END();
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
-    if (self->is_detached) {
+    if (self->is_standalone) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), cursor);
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), 0);
     } else if (!self->job) {
@@ -646,13 +675,14 @@ ZEND_METHOD(JobQueue_Internal_StepInternals, setTries)
 
 /* ---- undoing the job ------------------------------------------------------------------------- */
 
+/* Marks a point of no return: the steps so far are never undone. */
 ZEND_METHOD(JobQueue_Job, commit)
 {
     jobq_step step;
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = require_can_begin(ZEND_THIS, "commit");
     if (job) {
-        check_step(job, "commit", jobq_job_commit(job->job, &step), &step);
+        continue_or_end_run(job, "commit", jobq_job_commit(job->job, &step), &step);
     }
 }
 
@@ -663,6 +693,9 @@ ZEND_METHOD(JobQueue_Job, isUndoing)
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
+/* For an adapter that is about to fail the job. If undos are pending, this suspends the job so that
+ * they run first, and returns true. The job's error is set only to pass the cause to the
+ * library. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
 {
     zval *object;
@@ -672,22 +705,26 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
         Z_PARAM_OBJ_OF_CLASS(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
     const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
-    if (!job->job || job->decided) {
+    if (!job->job || job->is_outcome_set) {
         RETURN_FALSE;
     }
-    php_jobq_record_exception(job->job, error);
+    php_jobq_set_job_exception(job->job, error);
     const int rc = jobq_job_suspend_to_undo(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0); /* clears the error */
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
+/* Announces that the job is about to fail permanently. If undos are pending, it is suspended
+ * instead, so that listeners see no failure before they have run. */
 void php_jobq_give_up(jobq_job *job, jobq_outcome outcome)
 {
     jobq_job_give_up(job);
-    jobq_job_suspend_to_undo(job, outcome); /* after an error, the undos run all the same */
+    jobq_job_suspend_to_undo(job, outcome); /* if this fails, the call above ensures the undos */
 }
 
-void php_jobq_check_undos(jobq_job *job)
+/* After the handler, throws JobUndone if the job's last undo has run, or UndoFailed if its undos
+ * cannot be completed. Does not throw for any other job, except after a store error. */
+void php_jobq_throw_if_undos_ended(jobq_job *job)
 {
     zend_class_entry *ce = php_jobq_ce_job_undone;
     jobq_undo_end end;
@@ -710,7 +747,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, checkUndos)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_check_undos(php_jobq_job_from(Z_OBJ_P(object))->job);
+    php_jobq_throw_if_undos_ended(php_jobq_job_from(Z_OBJ_P(object))->job);
 }
 
 /* ---- sleep() and waitFor() ------------------------------------------------------------------- */
@@ -719,10 +756,10 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, checkUndos)
  * in every run, also after the deadline. */
 static zend_result read_duration(double seconds, const char *name, int64_t *ms_out)
 {
-    return php_jobq_seconds(seconds < 0 ? 0 : seconds, name, ms_out);
+    return php_jobq_seconds_to_ms(seconds < 0 ? 0 : seconds, name, ms_out);
 }
 
-/* `seconds` is NULL if there is no timeout. */
+/* Converts an optional timeout. If `seconds` is NULL, the result is -1, which means no timeout. */
 static zend_result read_timeout(zval *seconds, const char *name, int64_t *ms_out)
 {
     *ms_out = -1;
@@ -743,7 +780,7 @@ ZEND_METHOD(JobQueue_Job, sleep)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
     if (job && read_duration(seconds, "seconds", &ms) == SUCCESS) {
-        check_step(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
+        continue_or_end_run(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
     }
 }
 
@@ -761,7 +798,7 @@ static const char *wait_for(zval *self, const char *const *names, size_t count, 
     }
 
     const int rc = jobq_job_wait_for_any(job->job, names, count, ms, &step, &index);
-    if (check_step(job, name, rc, &step) == FAILURE) {
+    if (continue_or_end_run(job, name, rc, &step) == FAILURE) {
         return NULL;
     }
     if (step.state == JOBQ_STEP_TIMED_OUT) {
@@ -824,7 +861,7 @@ static void throw_child_failed(const char *name, const jobq_step *child, zval *r
     zend_update_property(ce, EG(exception), ZEND_STRL("errors"), errors);
 }
 
-/* Returns NULL for a child job that is given by name. */
+/* Returns the class of a child job's object, or NULL if the job is given by name. */
 static zend_class_entry *job_class_of(zval *item)
 {
     ZVAL_DEREF(item);
@@ -832,8 +869,9 @@ static zend_class_entry *job_class_of(zval *item)
     return item && Z_TYPE_P(item) == IS_OBJECT ? Z_OBJCE_P(item) : NULL;
 }
 
-/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. For
- * an undo, it leaves out the children that have not succeeded. */
+/* Adds the result of each child job to `results` under its key in `items`, and throws ChildFailed
+ * if any has failed. `child` points to an array in the order of `items`. With `for_undo`, failed
+ * children are just left out, and a missing result is null whatever its declared type. */
 static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
                              const jobq_step *child, bool for_undo, zval *results)
 {
@@ -876,7 +914,8 @@ static int compare_keys(Bucket *a, Bucket *b)
     return ZEND_THREEWAY_COMPARE((zend_long)a->h, (zend_long)b->h);
 }
 
-/* Returns the bytes by which a later run recognizes the keys. A list needs none. */
+/* Joins the array's keys with NUL bytes, or returns "" for a list. The library uses this to check
+ * that every run calls the same child jobs. */
 static zend_string *join_keys(HashTable *items)
 {
     smart_str out = {0};
@@ -901,11 +940,13 @@ typedef struct {
     step_function function; /* not initialized if the call has no undo */
     zval *options[JOBQ_ARRAY_LENGTH(option_names)];
     bool is_of_one_child; /* it gets that child's result instead of an array */
-} call_undo;
+} children_undo;
 
-/* `items` are as in Queue::batch(), `within` may be NULL, and `results` is an empty array. */
+/* Implements call() and callAll(). The first run pushes the child jobs and ends. A later run fills
+ * the empty array `results`, or runs the undo. `items` are as in Queue::batch(), and `within` is
+ * the timeout or NULL. */
 static void call_children(zval *self, const char *name, HashTable *items, zval *within,
-                          call_undo *undo, zval *results)
+                          children_undo *undo, zval *results)
 {
     int64_t ms;
     if (read_timeout(within, "within", &ms) == FAILURE) {
@@ -932,7 +973,7 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
                             .undo_options = options};
     const int rc = jobq_job_call(job->job, name, &call, &step, children);
     zend_string_release(keys);
-    if (check_step(job, name, rc, &step) == SUCCESS) {
+    if (continue_or_end_run(job, name, rc, &step) == SUCCESS) {
         collect_outcomes(job, name, items, children, step.state == JOBQ_STEP_UNDO, results);
         if (step.state == JOBQ_STEP_UNDO) {
             run_undo(job, name, &step, &undo->function, options,
@@ -951,7 +992,7 @@ ZEND_METHOD(JobQueue_Job, call)
     size_t n;
     zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
     HashTable *options = php_jobq_named_arguments(execute_data);
-    call_undo undo = {.is_of_one_child = true};
+    children_undo undo = {.is_of_one_child = true};
     php_jobq_accept_interval(execute_data, 4);
     ZEND_PARSE_PARAMETERS_START(2, 5)
         Z_PARAM_PATH(name, n)
@@ -979,7 +1020,8 @@ ZEND_METHOD(JobQueue_Job, call)
     zval_ptr_dtor(&items);
 }
 
-/* A repeated key, as `yield from` produces, would silently drop a child. */
+/* Copies an element of the iterable to the array `items`. It rejects a repeated key, as `yield
+ * from` produces, which would silently drop a child job. */
 static void collect_item(void *items, zval *key, zval *item)
 {
     const uint32_t count = zend_hash_num_elements(items);
@@ -996,7 +1038,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     char *name;
     size_t n;
     zval *jobs, *within = NULL, items, results;
-    call_undo undo = {0};
+    children_undo undo = {0};
     php_jobq_accept_interval(execute_data, 3);
     ZEND_PARSE_PARAMETERS_START(2, 6)
         Z_PARAM_PATH(name, n)
@@ -1010,7 +1052,8 @@ ZEND_METHOD(JobQueue_Job, callAll)
 
     array_init(&items);
     php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
-    /* The library matches children by position, and a query may return its rows in any order. */
+    /* The library matches children by position, but the application may list them in another order
+     * in each run. They are therefore sorted by key. */
     HashTable *sorted = zend_array_dup(Z_ARRVAL(items));
     zend_hash_sort(sorted, compare_keys, /* renumber */ false);
     array_init(&results);
@@ -1018,7 +1061,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
         call_children(ZEND_THIS, name, sorted, within, &undo, &results);
     }
 
-    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* for the order of the keys */
+    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* the results get the caller's order of keys */
     zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);
     zval_ptr_dtor(&results);
     zend_array_destroy(sorted);
@@ -1040,11 +1083,12 @@ ZEND_METHOD(JobQueue_Queue, signal)
         Z_PARAM_PATH_OR_NULL(key, key_n)
     ZEND_PARSE_PARAMETERS_END();
 
+    /* In an application's tests, a helper imitates the transaction of using($pdo). */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
-    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get_for_push(ZEND_THIS);
     zend_string *encoded = queue ? php_jobq_encode_string(value, "payload") : NULL;
     if (encoded) {
         const int rc = jobq_queue_signal(queue->queue, id, name, value_of(encoded), key);
@@ -1064,13 +1108,13 @@ ZEND_METHOD(JobQueue_Queue, signal)
 
 static zend_object *create_step(zend_class_entry *ce)
 {
-    return php_jobq_object_new(ce, &handlers);
+    return php_jobq_object_new(ce, &object_handlers);
 }
 
 void php_jobq_register_step(void)
 {
     step_ce = register_class_JobQueue_Step();
     step_ce->create_object = create_step;
-    php_jobq_handlers_init(&handlers, offsetof(step_object, std), zend_object_std_dtor,
+    php_jobq_handlers_init(&object_handlers, offsetof(step_object, std), zend_object_std_dtor,
                            zend_std_get_gc);
 }

@@ -10,7 +10,7 @@
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 
-/* Whether the terminated string matches -?(0|[1-9][0-9]*) */
+/* Returns whether the NUL-terminated string of `n` bytes matches -?(0|[1-9][0-9]*). */
 bool php_jobq_is_decimal(const char *p, size_t n)
 {
     const size_t start = n > 0 && p[0] == '-' ? 1 : 0;
@@ -19,7 +19,7 @@ bool php_jobq_is_decimal(const char *p, size_t n)
     return digits > 0 && start + digits == n && !has_leading_zero;
 }
 
-/* Like any readonly property, it can be set only once. Takes ownership of `string`. */
+/* Sets the readonly property $value, which throws the second time. Takes ownership of `string`. */
 static void set_value(zend_object *self, zend_string *string)
 {
     zend_update_property_str(self->ce, self, ZEND_STRL("value"), string);

@@ -2,6 +2,11 @@
  *
  * The Worker object and handler registration. The job loop is in worker/run.c.
  *
+ * A handler is registered in one of two ways:
+ *
+ *     register(SendMail::class)      a job class, which has #[AsJob] and its own handle() method
+ *     handle('mail.send', $handler)  a callable, or the name of a class or container service
+ *
  * The resolver is the application's callable or PSR-11 container that supplies handlers by name.
  */
 #include "php_jobqueue.h"
@@ -21,7 +26,7 @@ static zend_object *create_worker(zend_class_entry *ce)
 static void free_worker(zend_object *object)
 {
     php_jobq_worker *worker = php_jobq_worker_from(object);
-    worker->muted = true;
+    worker->output_muted = true; /* log lines must not call PHP code from here on */
     jobq_worker_free(worker->worker);
     for (uint32_t i = 0; i < worker->handler_count; i++) {
         zval_ptr_dtor(&worker->handlers[i].callable);
@@ -129,6 +134,8 @@ static const zend_function *handler_method(const zend_class_entry *ce)
     return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
 }
 
+/* Returns the return type of a job class's handler method if it involves classes, so that results
+ * need conversion. Otherwise, or if `ce` is NULL, returns an unset type. */
 php_jobq_declared php_jobq_result_type(zend_class_entry *ce)
 {
     const php_jobq_declared out = php_jobq_return_type(ce ? handler_method(ce) : NULL, ce);
@@ -143,6 +150,8 @@ static bool check_methods(const zend_class_entry *ce)
            php_jobq_reject_generator(failed) == SUCCESS;
 }
 
+/* Throws and returns false unless the value can be a handler. An unknown name is accepted if there
+ * is a resolver, which may know it. */
 static bool check_handler(php_jobq_worker *worker, zval *handler)
 {
     if (zend_is_callable(handler, 0, NULL)) {
@@ -174,7 +183,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
 
 /* Registers a handler with the library and stores it under the same index. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
-                               zval *callable, zend_class_entry *as_job, jobq_conf *conf)
+                               zval *callable, zend_class_entry *job_class, jobq_conf *conf)
 {
     php_jobq_check(
         jobq_worker_handle(worker->worker, ZSTR_VAL(name), ZSTR_LEN(name), version, conf));
@@ -186,7 +195,7 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
     ZVAL_COPY(&handler->callable, callable);
     ZVAL_UNDEF(&handler->failed);
-    handler->as_job = as_job;
+    handler->job_class = job_class;
     return SUCCESS;
 }
 
@@ -207,9 +216,10 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     return php_jobq_reject_generator(php_jobq_function_of(given));
 }
 
-/* Returns the #[AsJob] class that handle($name, $handler) is about, or NULL. Either the name is
- * that of the class, or the handler has a parameter of a class with this job name. */
-static zend_class_entry *handled_class(zend_string *name, zval *handler)
+/* Returns the job class whose jobs handle($name, $handler) is for, or NULL. It finds SendMail both
+ * in handle(SendMail::class, ...) and in handle('mail.send', fn (SendMail $mail) => ...), if
+ * "mail.send" is the name in the class's #[AsJob]. */
+static zend_class_entry *find_job_class(zend_string *name, zval *handler)
 {
     const zend_function *function = php_jobq_function_of(handler);
     if (!function && Z_TYPE_P(handler) == IS_STRING) {
@@ -231,22 +241,24 @@ static zend_class_entry *handled_class(zend_string *name, zval *handler)
     return zend_string_equals(name, ce->name) || zend_string_equals(name, job_name) ? ce : NULL;
 }
 
-/* Registers a handler under the name, version, options and schedule of a job class. `overrides`
- * may be NULL. `as_job` is as in php_jobq_handler. */
+/* Registers a handler under the name, version, options and schedule in the #[AsJob] of `ce`.
+ * `job_class` is also `ce` if the class handles its own jobs, and NULL if `callable` is a separate
+ * handler. `overrides` may be NULL. */
 static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *ce, zval *callable,
-                                     zend_class_entry *as_job, const jobq_conf *overrides)
+                                     zend_class_entry *job_class, const jobq_conf *overrides)
 {
     php_jobq_as_job *attribute = php_jobq_as_job_of(ce);
     jobq_conf *conf = php_jobq_as_job_options(attribute);
     if (conf && (!overrides || php_jobq_check(jobq_conf_merge(conf, overrides)) == SUCCESS)) {
         add_handler(worker, Z_STR_P(PHP_JOBQ_AS(attribute, NAME)),
-                    Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)), callable, as_job, conf);
+                    Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)), callable, job_class, conf);
     }
     jobq_conf_free(conf);
     if (!EG(exception) && Z_TYPE_P(PHP_JOBQ_AS(attribute, QUEUE)) == IS_STRING) {
         jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(PHP_JOBQ_AS(attribute, QUEUE)));
     }
-    return EG(exception) ? FAILURE : php_jobq_as_job_declare(worker->worker, ce, attribute);
+    return EG(exception) ? FAILURE
+                         : php_jobq_as_job_declare_schedule(worker->worker, ce, attribute);
 }
 
 ZEND_METHOD(JobQueue_Worker, handle)
@@ -272,7 +284,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
         RETURN_THROWS();
     }
 
-    zend_class_entry *ce = handled_class(name, handler);
+    zend_class_entry *ce = find_job_class(name, handler);
     jobq_conf *conf =
         EG(exception) ? NULL : php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
     php_jobq_as_job *attribute = ce ? php_jobq_as_job_of(ce) : NULL;
@@ -357,10 +369,11 @@ ZEND_METHOD(JobQueue_Worker, resolver)
         RETURN_THROWS();
     }
 
-    bool container = Z_TYPE_P(resolver) == IS_OBJECT &&
-                     zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("has")) &&
-                     zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("get"));
-    if (!container && !zend_is_callable(resolver, 0, NULL)) {
+    bool is_container =
+        Z_TYPE_P(resolver) == IS_OBJECT &&
+        zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("has")) &&
+        zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("get"));
+    if (!is_container && !zend_is_callable(resolver, 0, NULL)) {
         zend_argument_type_error(1,
                                  "must be a callable or a container with has() and get(), %s given",
                                  zend_zval_type_name(resolver));
@@ -369,6 +382,7 @@ ZEND_METHOD(JobQueue_Worker, resolver)
 
     php_jobq_assign(&worker->resolver, resolver);
     jobq_worker_set_resolver(worker->worker, true);
+    /* A class from the resolver may have options of its own in #[AsJob]. */
     jobq_worker_expect_resolved_options(worker->worker);
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
@@ -461,7 +475,7 @@ ZEND_METHOD(JobQueue_Worker, run)
     ZEND_PARSE_PARAMETERS_END();
 
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker || php_jobq_names_read(&names, list, comma_list) == FAILURE) {
+    if (!worker || php_jobq_queue_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     jobq_conf *overrides = worker_conf_of(options, &output);
@@ -484,7 +498,7 @@ ZEND_METHOD(JobQueue_Worker, runNext)
         Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker || php_jobq_names_read(&names, list, comma_list) == FAILURE) {
+    if (!worker || php_jobq_queue_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     int found = php_jobq_run_next(worker, names.names, names.count);
@@ -518,6 +532,8 @@ ZEND_METHOD(JobQueue_Worker, restart)
     }
 }
 
+/* Makes this process take no jobs for a while, because something that all jobs need has failed.
+ * Returns true for the first failure of an outage. */
 ZEND_METHOD(JobQueue_Internal_WorkerInternals, backOff)
 {
     zval *object;
@@ -546,7 +562,7 @@ ZEND_METHOD(JobQueue_Worker, id)
     }
 }
 
-static int64_t counter(const void *worker, size_t i, const char **name)
+static int64_t read_counter(const void *worker, size_t i, const char **name)
 {
     return jobq_worker_counter(worker, i, name);
 }
@@ -558,7 +574,7 @@ ZEND_METHOD(JobQueue_Worker, counters)
     if (!worker) {
         RETURN_THROWS();
     }
-    php_jobq_counters(return_value, counter, worker->worker);
+    php_jobq_counters(return_value, read_counter, worker->worker);
 }
 
 void php_jobq_register_worker(void)

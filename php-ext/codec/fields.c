@@ -7,6 +7,9 @@
  *     MAP, "max_wait" 5, "tags" LIST, "a", LIST_END, MAP_END  ->  ['maxWait' => 5, 'tags' => ['a']]
  *
  * A map that describes a job, a queue's statistics or a flow becomes an object.
+ *
+ * A field's member `integer` depends on its type. It is the value of a number, time or state, the
+ * kind of a map, or the format of encoded application data (JOBQ_FIELD_VALUE).
  */
 #include "php_jobqueue.h"
 
@@ -49,7 +52,7 @@ static void add_value_and_error(HashTable *array, const jobq_field *field)
 }
 
 /* Replaces an array with an object that has its elements as properties. */
-static void convert_to_record(zval *array, zend_class_entry *ce)
+static void replace_with_object(zval *array, zend_class_entry *ce)
 {
     zend_string *name;
     zval object, *value;
@@ -66,8 +69,8 @@ static void convert_to_record(zval *array, zend_class_entry *ce)
     ZVAL_COPY_VALUE(array, &object);
 }
 
-/* Returns NULL for a record that remains an array. */
-static zend_class_entry *class_of_record(jobq_record_kind kind)
+/* Returns the class for this kind of map, or NULL if it remains an array. */
+static zend_class_entry *class_for_map(jobq_record_kind kind)
 {
     switch (kind) {
     case JOBQ_RECORD_JOB:
@@ -87,7 +90,7 @@ static const jobq_field *read_value(zval *out, const jobq_field *field);
 static const jobq_field *read_container(zval *out, const jobq_field *field)
 {
     const jobq_record_kind kind = (jobq_record_kind)field->integer;
-    zend_class_entry *ce = class_of_record(kind);
+    zend_class_entry *ce = class_for_map(kind);
     array_init(out);
     field++;
     while (field->type != JOBQ_FIELD_LIST_END && field->type != JOBQ_FIELD_MAP_END) {
@@ -105,7 +108,7 @@ static const jobq_field *read_container(zval *out, const jobq_field *field)
         }
     }
     if (ce) {
-        convert_to_record(out, ce);
+        replace_with_object(out, ce);
     }
     return field + 1;
 }
@@ -150,6 +153,7 @@ void php_jobq_document_read(zval *out, jobq_document *document)
     jobq_document_free(document);
 }
 
+/* Builds the result of counters() by calling `get` for each index, until it gives no name. */
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)
 {
     array_init(out);

@@ -18,39 +18,41 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return php_jobq_check(rc);
 }
 
-/* If the handler of the job class `as_job` declares that it returns a class, the result is first
- * converted to plain values (classes/as_job_flatten.c). */
-static zend_result set_converted(jobq_job *job, zend_class_entry *as_job, zval *result)
+/* Sets the job's result. If the handle() method of `job_class` (may be NULL) declares that it
+ * returns a class, the object is first converted to plain values (classes/as_job_flatten.c). */
+static zend_result set_converted(jobq_job *job, zend_class_entry *job_class, zval *result)
 {
-    const php_jobq_declared type = php_jobq_result_type(as_job);
+    const php_jobq_declared type = php_jobq_result_type(job_class);
     if (!ZEND_TYPE_IS_SET(type.type)) {
         return php_jobq_result_set(job, result);
     }
     const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
     zval plain;
     ZVAL_NULL(&plain);
-    if (php_jobq_flatten(&type, result, &top, &plain, PHP_JOBQ_AS_PAYLOAD) == SUCCESS) {
+    if (php_jobq_flatten(&type, result, &top, &plain, PHP_JOBQ_ANY_ENCODABLE) == SUCCESS) {
         php_jobq_result_set(job, &plain);
     }
     zval_ptr_dtor(&plain);
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* The job is done even if its result cannot be stored. Queue::wait() and JobInfo::$resultError then
- * report the error. */
-void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result)
+/* Sets the job's result, or else logs and stores why it cannot be encoded. The job is done in both
+ * cases. Queue::wait() and JobInfo::$resultError report the error. */
+void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result)
 {
     if (EG(exception) || !jobq_job_is_kept(job)) {
         return;
     }
-    if (set_converted(job, as_job, result) == SUCCESS || !php_jobq_is_catchable()) {
+    if (set_converted(job, job_class, result) == SUCCESS || !php_jobq_is_catchable()) {
         return;
     }
     const char *error = php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE);
-    if (strncmp(error, "result: ", strlen("result: ")) == 0) { /* the path of the whole result */
+    /* The message starts with the path of the invalid value, which adds nothing if it is just
+     * "result". */
+    if (strncmp(error, "result: ", strlen("result: ")) == 0) {
         error += strlen("result: ");
     }
     jobq_job_set_result_error(job, error, strlen(error));
-    php_jobq_report("jobqueue: cannot store the result of job %s: %s", jobq_job_id(job), error);
+    php_jobq_log("jobqueue: cannot store the result of job %s: %s", jobq_job_id(job), error);
     zend_clear_exception();
 }

@@ -31,6 +31,7 @@ static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t micr
                                 tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min,
                                 tm.tm_sec, microseconds);
     }
+    /* In the text, the minus sign also applies to the fraction: -5 s + 0.25 s is "-4.75". */
     if (seconds < 0 && microseconds > 0) {
         seconds++;
         microseconds = 1000000 - microseconds;
@@ -46,13 +47,15 @@ static void make_time(zval *out, int64_t seconds, uint32_t microseconds)
     php_date_initialize(Z_PHPDATE_P(out), date, n, NULL, NULL, 0);
 }
 
-/* Moves the date to the named zone, unless that is unknown or has another offset at that time. */
-static bool set_zone(zval *date, const char *name, int32_t offset)
+/* Moves the date to the named zone and returns true. Leaves it unchanged and returns false if the
+ * zone is unknown or has another offset at that time. */
+static bool try_set_zone(zval *date, const char *name, int32_t offset)
 {
     zval parsed, zone, moved;
     ZVAL_UNDEF(&zone);
     ZVAL_UNDEF(&moved);
-    /* Unlike the constructor of DateTimeZone, this does not throw for an unknown name. */
+    /* The name is parsed as a date of the format "e", which is only a time zone. Unlike the
+     * constructor of DateTimeZone, this does not throw for an unknown name. */
     php_date_instantiate(php_date_get_immutable_ce(), &parsed);
     if (php_date_initialize(Z_PHPDATE_P(&parsed), name, strlen(name), "e", NULL, 0)) {
         zend_call_method_with_0_params(Z_OBJ(parsed), NULL, NULL, "gettimezone", &zone);
@@ -84,14 +87,14 @@ static void read_time(const jobq_timestamp *time, zval *out)
         memcpy(name, time->zone, MIN(time->zone_n, sizeof(name) - 1));
         const size_t prefix = strlen("abbr=");
         const bool is_abbreviation = strncmp(name, "abbr=", prefix) == 0;
-        if (set_zone(out, is_abbreviation ? name + prefix : name, time->offset)) {
+        if (try_set_zone(out, is_abbreviation ? name + prefix : name, time->offset)) {
             return;
         }
     }
     if (offset) {
         snprintf(name, sizeof(name), "%c%02d:%02d:%02d", time->offset < 0 ? '-' : '+',
                  offset / 3600, offset / 60 % 60, offset % 60);
-        set_zone(out, name, time->offset);
+        try_set_zone(out, name, time->offset);
     }
 }
 
@@ -105,14 +108,17 @@ void php_jobq_time_from_ms(zval *out, int64_t ms)
 
 /* Some PHP builds enforce memory_limit only at the next opcode, or abort at twice the limit. The
  * decoder therefore checks the limit itself. */
-static bool is_over_limit(void)
+static bool is_over_memory_limit(void)
 {
     return PG(memory_limit) > 0 && zend_memory_usage(false) > (size_t)PG(memory_limit);
 }
 
+/* Reads a token that must exist. Returns a negative error code at the end of the data, or if the
+ * memory limit is exceeded. The limit is checked only while PHP has an interrupt pending, which is
+ * how it defers that error. */
 static int next_token(value_decoder *decoder, jobq_token *token)
 {
-    if (UNEXPECTED(zend_atomic_bool_load_ex(&EG(vm_interrupt))) && is_over_limit()) {
+    if (UNEXPECTED(zend_atomic_bool_load_ex(&EG(vm_interrupt))) && is_over_memory_limit()) {
         return JOBQ_ENOMEM;
     }
     int rc = jobq_reader_next(decoder->reader, token);
@@ -243,7 +249,7 @@ int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, z
         rc = jobq_reader_next(decoder.reader, &token); /* rejects trailing data */
     }
     if (rc < 0) {
-        const bool over_limit = rc == JOBQ_ENOMEM && is_over_limit();
+        const bool over_limit = rc == JOBQ_ENOMEM && is_over_memory_limit();
         zval_ptr_dtor(out);
         ZVAL_NULL(out);
         if (over_limit) {

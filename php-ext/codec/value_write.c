@@ -58,7 +58,7 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
 }
 
 /* Throws the writer's error, with the value's path, if `rc` is negative. */
-static inline zend_result check(int rc, const php_jobq_path *location)
+static inline zend_result check_written(int rc, const php_jobq_path *location)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
     if (EXPECTED(rc >= 0)) {
@@ -76,9 +76,9 @@ static zend_result write_string(jobq_writer *writer, zend_string *string,
                                 const php_jobq_path *location)
 {
     if (jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string))) {
-        return check(jobq_writer_str(writer, ZSTR_VAL(string), ZSTR_LEN(string)), location);
+        return check_written(jobq_writer_str(writer, ZSTR_VAL(string), ZSTR_LEN(string)), location);
     }
-    return check(jobq_writer_bytes(writer, ZSTR_VAL(string), ZSTR_LEN(string)), location);
+    return check_written(jobq_writer_bytes(writer, ZSTR_VAL(string), ZSTR_LEN(string)), location);
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */
@@ -87,12 +87,12 @@ static zend_result write_key(jobq_writer *writer, zend_string *key, zend_ulong i
                              const php_jobq_path *location)
 {
     if (!key) {
-        return check(jobq_writer_int(writer, (zend_long)index), location);
+        return check_written(jobq_writer_int(writer, (zend_long)index), location);
     }
     if (!jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
         return php_jobq_reject_value(location, "cannot serialize a key that is not valid UTF-8");
     }
-    return check(jobq_writer_str(writer, ZSTR_VAL(key), ZSTR_LEN(key)), location);
+    return check_written(jobq_writer_str(writer, ZSTR_VAL(key), ZSTR_LEN(key)), location);
 }
 
 static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_list,
@@ -102,8 +102,8 @@ static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_li
     zend_string *key;
     zend_ulong index;
     const uint32_t n = zend_array_count(table);
-    if (check(is_list ? jobq_writer_list(writer, n) : jobq_writer_map(writer, n), location) ==
-        FAILURE) {
+    if (check_written(is_list ? jobq_writer_list(writer, n) : jobq_writer_map(writer, n),
+                      location) == FAILURE) {
         return FAILURE;
     }
 
@@ -147,20 +147,21 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
     return true;
 }
 
-/* Reads the date's local time as if it were UTC, and subtracts its seconds since the epoch
- * (sse). */
+/* Returns the date's UTC offset in seconds. That is its local time, read as if it were UTC, minus
+ * its Unix time (`sse`, the seconds since the epoch). */
 int32_t php_jobq_time_offset(zval *object)
 {
     const timelib_time *date = Z_PHPDATE_P(object)->time;
     struct tm local = {
         .tm_year = (int)(date->y - 1900), .tm_mon = (int)date->m - 1, .tm_mday = (int)date->d};
-    if (date->y < INT_MIN / 2 ||
-        date->y > INT_MAX) { /* beyond struct tm, as is "@" . PHP_INT_MAX */
+    if (date->y < INT_MIN / 2 || date->y > INT_MAX) { /* the year does not fit in struct tm */
         return 0;
     }
     return (int32_t)(timegm(&local) - date->sse + date->h * 3600 + date->i * 60 + date->s);
 }
 
+/* Writes a date with its UTC offset and time zone. The zone is a name such as "Europe/Oslo" or an
+ * abbreviation such as "abbr=CET", and is omitted for UTC and for a plain offset. */
 static zend_result write_time(jobq_writer *writer, zval *object, const php_jobq_path *location)
 {
     const timelib_time *date = Z_PHPDATE_P(object)->time;
@@ -182,7 +183,7 @@ static zend_result write_time(jobq_writer *writer, zval *object, const php_jobq_
         time.zone_n =
             (size_t)slprintf(zone, sizeof(zone), "%s%s", is_abbreviation ? "abbr=" : "", name);
     }
-    return check(jobq_writer_time(writer, &time), location);
+    return check_written(jobq_writer_time(writer, &time), location);
 }
 
 static zend_result write_bigint(jobq_writer *writer, zend_object *object,
@@ -203,13 +204,13 @@ static zend_result write_bigint(jobq_writer *writer, zend_object *object,
         long long number = strtoll(string, NULL, 10);
         return errno ? php_jobq_reject_value(location, "cannot serialize %s: it is below -2^63",
                                              string)
-                     : check(jobq_writer_int(writer, number), location);
+                     : check_written(jobq_writer_int(writer, number), location);
     }
 
     unsigned long long number = strtoull(string, NULL, 10);
     return errno
                ? php_jobq_reject_value(location, "cannot serialize %s: it is above 2^64-1", string)
-               : check(jobq_writer_uint(writer, number), location);
+               : check_written(jobq_writer_uint(writer, number), location);
 }
 
 static zend_result write_enum(jobq_writer *writer, zend_object *object,
@@ -234,7 +235,7 @@ static zend_result write_object(jobq_writer *writer, zval *value, const php_jobq
     }
     if (ce == php_jobq_ce_bytes && Z_TYPE_P(php_jobq_wrapped_string(object)) == IS_STRING) {
         zend_string *bytes = Z_STR_P(php_jobq_wrapped_string(object));
-        return check(jobq_writer_bytes(writer, ZSTR_VAL(bytes), ZSTR_LEN(bytes)), location);
+        return check_written(jobq_writer_bytes(writer, ZSTR_VAL(bytes), ZSTR_LEN(bytes)), location);
     }
     if (ce == php_jobq_ce_secret && php_jobq_is_ciphertext(php_jobq_wrapped_string(object))) {
         return write_value(writer, php_jobq_wrapped_string(object), location);
@@ -258,14 +259,14 @@ static zend_result write_value(jobq_writer *writer, zval *value, const php_jobq_
     switch (Z_TYPE_P(value)) {
     case IS_UNDEF:
     case IS_NULL:
-        return check(jobq_writer_nil(writer), location);
+        return check_written(jobq_writer_nil(writer), location);
     case IS_FALSE:
     case IS_TRUE:
-        return check(jobq_writer_bool(writer, Z_TYPE_P(value) == IS_TRUE), location);
+        return check_written(jobq_writer_bool(writer, Z_TYPE_P(value) == IS_TRUE), location);
     case IS_LONG:
-        return check(jobq_writer_int(writer, Z_LVAL_P(value)), location);
+        return check_written(jobq_writer_int(writer, Z_LVAL_P(value)), location);
     case IS_DOUBLE:
-        return check(jobq_writer_double(writer, Z_DVAL_P(value)), location);
+        return check_written(jobq_writer_double(writer, Z_DVAL_P(value)), location);
     case IS_STRING:
         return write_string(writer, Z_STR_P(value), location);
     case IS_ARRAY:
@@ -283,6 +284,7 @@ zend_result php_jobq_encode(jobq_writer *writer, zval *value)
     return write_value(writer, value, &top);
 }
 
+/* Returns the encoded bytes, or NULL after throwing. `root` is the start of the path in errors. */
 zend_string *php_jobq_encode_string(zval *value, const char *root)
 {
     const php_jobq_path top = {.key = zend_string_init(root, strlen(root), false)};

@@ -36,8 +36,9 @@ zend_class_entry *php_jobq_job_class_parameter(const zend_function *function)
     return NULL;
 }
 
-/* Dates, exceptions and similar values are never services. An autowiring container would otherwise
- * supply the current time when the payload is null. */
+/* Returns whether a parameter of this class is filled from the container. Dates, enums, exceptions
+ * and similar values are not. An autowiring container would otherwise supply the current time when
+ * the payload is null. */
 static bool is_service(const zend_class_entry *ce, const zval *standard)
 {
     if (php_jobq_is_instance(&standard[STANDARD_JOB], ce) ||
@@ -45,6 +46,8 @@ static bool is_service(const zend_class_entry *ce, const zval *standard)
         instanceof_function(ce, zend_ce_throwable)) {
         return false;
     }
+    /* These two kinds are the ordinary classes and interfaces, which have no special form in a
+     * payload. */
     const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     return kind == PHP_JOBQ_CLASS_VALUE_OBJECT || kind == PHP_JOBQ_CLASS_UNSUPPORTED;
 }
@@ -59,7 +62,9 @@ static bool may_accept(zend_type type, const zend_class_entry *ce, const zval *o
     return !ZEND_TYPE_IS_SET(type) || names_classes || ZEND_TYPE_CONTAINS_CODE(type, IS_OBJECT);
 }
 
-/* Leaves `out` undefined if the i-th parameter gets its default. */
+/* Sets `out` to the container's service for the i-th parameter. If there is none, the parameter
+ * gets the worker's Queue if that fits, or else its default (`out` is undefined), or else null.
+ * Throws if it allows none of these. */
 static void get_service(php_jobq_worker *worker, const zend_function *function, uint32_t i,
                         zend_class_entry *ce, zval *out)
 {
@@ -95,17 +100,19 @@ static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function 
         const zend_type type = function->op_array.arg_info[n].type;
         zend_class_entry *ce = declared_class(type);
         const bool takes_job = !used[STANDARD_JOB] && may_accept(type, ce, &standard[STANDARD_JOB]);
-        const int next = takes_job ? STANDARD_JOB : STANDARD_DATA;
+        const int standard_index = takes_job ? STANDARD_JOB : STANDARD_DATA;
         if (php_jobq_is_job_class(ce) && !php_jobq_is_instance(payload, ce)) {
-            php_jobq_as_job_build(ce, payload, &out[n], &attempt->mismatch);
+            php_jobq_as_job_build(ce, payload, &out[n], &attempt->payload_mismatch);
         } else if (ce && is_service(ce, standard)) {
             get_service(attempt->worker, function, n, ce, &out[n]);
-        } else if (!used[next]) {
-            ZVAL_COPY(&out[n], &standard[next]);
-            used[next] = true;
+        } else if (!used[standard_index]) {
+            ZVAL_COPY(&out[n], &standard[standard_index]);
+            used[standard_index] = true;
         }
     }
 
+    /* A variadic function, or one whose parameters are unknown, gets the unused standard
+     * arguments. */
     const bool takes_rest = !function || function->type != ZEND_USER_FUNCTION ||
                             (function->common.fn_flags & ZEND_ACC_VARIADIC);
     for (int i = 0; takes_rest && i < STANDARD_COUNT; i++) {

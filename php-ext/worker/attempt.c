@@ -9,10 +9,22 @@
  * (callback.c). php_jobq_attempt_apply_status() turns the result of such a call into the job's
  * outcome. Cleanups are the callbacks of Job::defer(). To settle the job is to report its outcome
  * to the store. Open transactions are rolled back after the handler and after each later stage.
+ *
+ * The outcome starts as DONE. These change it, and each overrides those above it:
+ *
+ *  1. an exception or exit() in the handler;
+ *  2. a timeout or stop request, unless the handler has thrown an error that is not retryable;
+ *  3. a call of release(), fail() or delete();
+ *  4. a suspension, by which Job::sleep() or another step ends the handler to continue later.
+ *
+ * A transaction that was left open, or a cleanup that throws, can still fail the job afterwards.
  */
 #include "php_jobqueue.h"
 
 #include <main/php_output.h>
+
+enum { MAX_PREVIOUS_EXCEPTIONS = 16 };
+#define MAX_DELAY_SECONDS 1e12 /* keeps the milliseconds within an int64_t */
 
 /* ---- outcome --------------------------------------------------------------------------------- */
 
@@ -30,6 +42,9 @@ static bool is_instance(void *thrown, const char *name)
     return ce && instanceof_function(thrown, ce);
 }
 
+/* Returns whether the exception's class implements NotRetryable, or the options `dontRetry` and
+ * `retryOn` exclude it. RetryAfter need not be listed in `retryOn`. `attempt` is NULL outside a
+ * worker. */
 bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown)
 {
     return instanceof_function(thrown, php_jobq_ce_not_retryable) ||
@@ -38,10 +53,11 @@ bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry
                                    instanceof_function(thrown, php_jobq_ce_retry_after)));
 }
 
-/* Also searches the previous exceptions, because a library may have wrapped the original. */
+/* Returns whether the exception or one of its previous exceptions has the class `ce`. The
+ * application may have wrapped the original. */
 static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
 {
-    for (int i = 0; exception && i < 16 /* chain limit */; i++) {
+    for (int i = 0; exception && i < MAX_PREVIOUS_EXCEPTIONS; i++) {
         if (exception->ce == ce) {
             return true;
         }
@@ -50,18 +66,21 @@ static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
     return false;
 }
 
-static int64_t retry_after(zend_object *exception)
+/* Returns the delay of a RetryAfter. For an invalid one, PHP_JOBQ_NO_DELAY selects the usual
+ * backoff. */
+static int64_t retry_delay_ms(zend_object *exception)
 {
     zval rv;
     zval *seconds = zend_read_property(php_jobq_ce_retry_after, exception, ZEND_STRL("seconds"),
                                        /* silent */ true, &rv);
     double value = zval_get_double(seconds);
-    return value >= 0 && value < 1e12 ? (int64_t)(value * 1000.0 + 0.5) : PHP_JOBQ_NO_DELAY;
+    return value >= 0 && value < MAX_DELAY_SECONDS ? (int64_t)(value * 1000.0 + 0.5)
+                                                   : PHP_JOBQ_NO_DELAY;
 }
 
-static void classify_exception(php_jobq_attempt *attempt, zend_object *exception)
+static void set_outcome_for_exception(php_jobq_attempt *attempt, zend_object *exception)
 {
-    if (attempt->mismatch) {
+    if (attempt->payload_mismatch) {
         set_outcome(attempt, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
     } else if (attempt->interrupt == JOBQ_INTERRUPT_TIMEOUT &&
                is_caused_by(exception, php_jobq_ce_job_timeout)) {
@@ -71,45 +90,49 @@ static void classify_exception(php_jobq_attempt *attempt, zend_object *exception
     } else if (php_jobq_is_not_retryable(attempt, exception->ce)) {
         set_outcome(attempt, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
     } else if (instanceof_function(exception->ce, php_jobq_ce_retry_after)) {
-        set_outcome(attempt, JOBQ_OUTCOME_FAILED, retry_after(exception));
+        set_outcome(attempt, JOBQ_OUTCOME_FAILED, retry_delay_ms(exception));
     } else {
         set_outcome(attempt, JOBQ_OUTCOME_FAILED, PHP_JOBQ_NO_DELAY);
     }
 }
 
+/* Returns the handler's Job object, or NULL before it is created and in a failure hook. */
 static php_jobq_job *job_of(php_jobq_attempt *attempt)
 {
     return Z_TYPE(attempt->object) == IS_OBJECT ? php_jobq_job_from(Z_OBJ(attempt->object)) : NULL;
 }
 
-/* Applies release(), fail() or delete(), which override a later return or exception. */
+/* If the handler has called release(), fail() or delete(), adopts that outcome and returns true. */
 static bool apply_explicit_outcome(php_jobq_attempt *attempt)
 {
     php_jobq_job *job = job_of(attempt);
-    if (!job || !job->decided) {
+    if (!job || !job->is_outcome_set) {
         return false;
     }
-    set_outcome(attempt, job->decision, job->delay_ms);
-    attempt->decided = true;
+    set_outcome(attempt, job->outcome, job->delay_ms);
+    attempt->is_outcome_set = true;
     return true;
 }
 
+/* Catches the pending exception and sets the outcome for it. If the job already has an outcome, the
+ * exception is logged instead. */
 static void handle_exception(php_jobq_attempt *attempt)
 {
     if (jobq_job_is_suspended(attempt->job)) {
-        php_jobq_report_exception("a handler whose job was already suspended");
+        php_jobq_catch_and_log("a handler whose job was already suspended");
         return;
     }
     ZVAL_OBJ_COPY(&attempt->exception, EG(exception));
     if (apply_explicit_outcome(attempt)) {
-        php_jobq_report_exception("a handler that had already set the job's outcome");
+        php_jobq_catch_and_log("a handler that had already set the job's outcome");
         return;
     }
-    php_jobq_record_exception(attempt->job, EG(exception));
+    php_jobq_set_job_exception(attempt->job, EG(exception));
     if (instanceof_function(EG(exception)->ce, php_jobq_ce_step_exception)) {
+        /* A step has failed for good, so the `undo` callbacks of the job's steps must run. */
         php_jobq_give_up(attempt->job, JOBQ_OUTCOME_NOT_RETRYABLE);
     }
-    classify_exception(attempt, EG(exception));
+    set_outcome_for_exception(attempt, EG(exception));
     zend_clear_exception();
 }
 
@@ -128,11 +151,13 @@ static void handle_exit(php_jobq_attempt *attempt)
     int n = snprintf(message, sizeof(message), "the handler called exit(%d)", EG(exit_status));
     retire_after_exit(attempt, message);
     if (!apply_explicit_outcome(attempt)) {
-        php_jobq_record_error(attempt->job, NULL, message, (size_t)n);
+        php_jobq_set_job_error(attempt->job, NULL, message, (size_t)n);
         set_outcome(attempt, JOBQ_OUTCOME_EXITED, PHP_JOBQ_NO_DELAY);
     }
 }
 
+/* Sets the outcome if user code has thrown or called exit(). Returns true if it has returned
+ * normally. */
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     if (call_status == PHP_JOBQ_THREW) {
@@ -143,11 +168,13 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_stat
     return call_status == PHP_JOBQ_RETURNED;
 }
 
-void php_jobq_attempt_resolve(php_jobq_attempt *attempt)
+/* Applies a suspension or an interruption. A handler that has caught JobTimeout or JobStop has not
+ * finished its work, so the job still counts as timed out or stopped. */
+void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt)
 {
     if (jobq_job_is_suspended(attempt->job)) {
         set_outcome(attempt, JOBQ_OUTCOME_SUSPENDED, PHP_JOBQ_NO_DELAY);
-    } else if (attempt->interrupt != JOBQ_INTERRUPT_NONE && !attempt->decided) {
+    } else if (attempt->interrupt != JOBQ_INTERRUPT_NONE && !attempt->is_outcome_set) {
         attempt->outcome = jobq_job_resolve_outcome(attempt->job, attempt->outcome);
     }
 }
@@ -158,26 +185,27 @@ bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argumen
                                          php_jobq_worker_call(attempt->worker, body, argument));
 }
 
-/* Rolls back the transactions that user code has left open. If it had begun one explicitly, a job
- * that would be done fails permanently, because a retry would repeat what it has committed. */
-static void end_transactions(php_jobq_attempt *attempt)
+/* Rolls back the transactions that user code has left open, and logs that. A job that has lost an
+ * explicit transaction in this way must not count as done. It fails without a retry, which would
+ * repeat whatever it did commit. */
+static void roll_back_open_transactions(php_jobq_attempt *attempt)
 {
     zval exception;
     zend_string *connection =
         php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true);
-    const bool is_hook = connection && jobq_worker_dead_job(attempt->worker->worker);
-    if (!connection || is_hook || attempt->outcome != JOBQ_OUTCOME_DONE) {
-        php_jobq_transactions_report(connection, is_hook ? "failure hook" : "job",
-                                     jobq_job_id(attempt->job));
+    const bool is_failure_hook = connection && jobq_worker_dead_job(attempt->worker->worker);
+    if (!connection || is_failure_hook || attempt->outcome != JOBQ_OUTCOME_DONE) {
+        php_jobq_transactions_log_rollback(connection, is_failure_hook ? "failure hook" : "job",
+                                           jobq_job_id(attempt->job));
         return;
     }
 
     object_init_ex(&exception, php_jobq_ce_uncommitted);
     php_jobq_uncommitted_init(Z_OBJ(exception), connection);
     zend_string_release(connection);
-    php_jobq_record_exception(attempt->job, Z_OBJ(exception));
+    php_jobq_set_job_exception(attempt->job, Z_OBJ(exception));
     set_outcome(attempt, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
-    attempt->decided = false;
+    attempt->is_outcome_set = false; /* this failure overrides even delete() */
     if (Z_ISUNDEF(attempt->exception)) {
         ZVAL_COPY(&attempt->exception, &exception);
     }
@@ -193,7 +221,8 @@ static void call_decoder(void *argument)
     attempt->decode_rc = php_jobq_decode_payload(attempt->job, as_objects, &attempt->payload);
 }
 
-/* Decoding is protected because a large payload can exhaust the memory, which counts as a crash. */
+/* Decodes the payload, or sets the outcome and returns false. Decoding is protected because a large
+ * payload can exhaust the memory, which counts as a crash. */
 static bool decode(php_jobq_attempt *attempt)
 {
     if (!php_jobq_attempt_call(attempt, call_decoder, attempt)) {
@@ -202,14 +231,16 @@ static bool decode(php_jobq_attempt *attempt)
     if (attempt->decode_rc >= 0) {
         return true;
     }
-    php_jobq_record_payload_error(attempt->job);
+    php_jobq_set_job_payload_error(attempt->job);
     set_outcome(attempt,
                 attempt->decode_rc == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE,
                 PHP_JOBQ_NO_DELAY);
     return false;
 }
 
-bool php_jobq_attempt_find_handler(php_jobq_attempt *attempt)
+/* Finds the handler and pings the application's database connections. Sets the outcome and returns
+ * false if the handler cannot run. An UNSTARTED job is delivered again without using a try. */
+bool php_jobq_attempt_prepare(php_jobq_attempt *attempt)
 {
     if (!php_jobq_attempt_call(attempt, php_jobq_handler_find, attempt) || !attempt->has_handler) {
         return false;
@@ -237,8 +268,10 @@ static void call_handler(void *argument)
         php_jobq_handler_run(attempt);
         php_jobq_job_leave_boundary(job_of(attempt));
     }
-    if (!EG(exception) && !job_of(attempt)->decided && attempt->interrupt == JOBQ_INTERRUPT_NONE) {
-        php_jobq_check_undos(attempt->job);
+    /* If this run has only served to reverse the job's steps, returning does not mean success. */
+    if (!EG(exception) && !job_of(attempt)->is_outcome_set &&
+        attempt->interrupt == JOBQ_INTERRUPT_NONE) {
+        php_jobq_throw_if_undos_ended(attempt->job);
     }
 }
 
@@ -255,14 +288,14 @@ static void run_handler(php_jobq_attempt *attempt)
     }
 }
 
-/* Makes the outcome final. A later release(), fail() or delete() from a listener, cleanup or
- * destructor then throws instead of being silently ignored. */
-static void finalize_outcome(php_jobq_attempt *attempt)
+/* Makes a later release(), fail() or delete() from a listener, cleanup or destructor throw, instead
+ * of being silently ignored. */
+static void forbid_explicit_outcome(php_jobq_attempt *attempt)
 {
     php_jobq_job *job = job_of(attempt);
     if (job) {
-        job->decided = true;
-        job->decision = attempt->outcome;
+        job->is_outcome_set = true;
+        job->outcome = attempt->outcome;
     }
 }
 
@@ -272,7 +305,7 @@ static const char *outcome_event_name(const php_jobq_attempt *attempt)
     if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
         return "job.suspended";
     }
-    if (Z_TYPE(attempt->exception) == IS_OBJECT && !attempt->decided) {
+    if (Z_TYPE(attempt->exception) == IS_OBJECT && !attempt->is_outcome_set) {
         return "job.exception";
     }
     if (attempt->outcome == JOBQ_OUTCOME_RELEASED) {
@@ -310,17 +343,18 @@ static void call_cleanup(void *argument)
     php_jobq_call(argument, 0, NULL, NULL);
 }
 
-/* A failed cleanup fails the job, unless the job already has a more severe outcome. */
+/* Handles an exception or exit() in a cleanup. The process is replaced, and the attempt fails
+ * unless it already has a more severe outcome. */
 static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     const int status = EG(exit_status);
     if (call_status == PHP_JOBQ_THREW) {
-        php_jobq_record_exception(attempt->job, EG(exception));
-        php_jobq_report_exception("a deferred cleanup");
+        php_jobq_set_job_exception(attempt->job, EG(exception));
+        php_jobq_catch_and_log("a deferred cleanup");
     } else {
         char message[64];
         int n = snprintf(message, sizeof(message), "a deferred cleanup called exit(%d)", status);
-        php_jobq_record_error(attempt->job, NULL, message, (size_t)n);
+        php_jobq_set_job_error(attempt->job, NULL, message, (size_t)n);
     }
     attempt->exited |= call_status == PHP_JOBQ_EXITED;
     attempt->worker->exit_status = status;
@@ -355,29 +389,30 @@ static void run_cleanups(php_jobq_attempt *attempt)
             handle_cleanup_failure(attempt, call_status);
         }
         zval_ptr_dtor(&cleanup);
-        end_transactions(attempt);
+        roll_back_open_transactions(attempt);
     }
 }
 
-/* Destructors and output callbacks are user code, too. */
-static void destroy_values(void *argument)
+/* Ends the job's output buffers and releases its values. That runs output callbacks and
+ * destructors, so it needs a protected call. */
+static void release_values(void *argument)
 {
     php_jobq_attempt *attempt = argument;
     while (php_output_get_level() > attempt->output_level && php_output_end() == SUCCESS) {
         /* Flushes each output buffer that the job has left open. */
     }
     php_jobq_unset(&attempt->handler);
-    php_jobq_unset(&attempt->spec);
+    php_jobq_unset(&attempt->given_handler);
     php_jobq_unset(&attempt->payload);
     php_jobq_unset(&attempt->exception);
 }
 
-static void free_values(php_jobq_attempt *attempt)
+static void release_values_protected(php_jobq_attempt *attempt)
 {
-    if (php_jobq_worker_call(attempt->worker, destroy_values, attempt) == PHP_JOBQ_EXITED) {
+    if (php_jobq_worker_call(attempt->worker, release_values, attempt) == PHP_JOBQ_EXITED) {
         retire_after_exit(attempt, "a destructor called exit()");
     }
-    php_jobq_report_exception("a destructor");
+    php_jobq_catch_and_log("a destructor");
 }
 
 static void settle(php_jobq_attempt *attempt)
@@ -385,9 +420,8 @@ static void settle(php_jobq_attempt *attempt)
     php_jobq_job *job = job_of(attempt);
     attempt->settled = true;
     if (jobq_job_settle(attempt->job, attempt->outcome, attempt->delay_ms) < 0) {
-        php_jobq_report("jobqueue: job %s could not be settled as %s: %s",
-                        jobq_job_id(attempt->job), jobq_outcome_name(attempt->outcome),
-                        jobq_error_message(jobq_error_last()));
+        php_jobq_log("jobqueue: job %s could not be settled as %s: %s", jobq_job_id(attempt->job),
+                     jobq_outcome_name(attempt->outcome), jobq_error_message(jobq_error_last()));
     }
     if (job) {
         php_jobq_job_detach(job);
@@ -395,7 +429,7 @@ static void settle(php_jobq_attempt *attempt)
     zval_ptr_dtor(&attempt->object);
 }
 
-/* PHP's timer keeps running after a handler's set_time_limit() and would end a later job. */
+/* Reverts a handler's set_time_limit(), whose timer would keep running and end a later job. */
 static void restore_time_limit(zend_long seconds)
 {
     if (EG(timeout_seconds) == seconds) {
@@ -421,9 +455,10 @@ void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, 
 
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 {
-    free_values(attempt);
-    end_transactions(attempt);
-    zval_ptr_dtor(&attempt->exception); /* only end_transactions() can have set it again */
+    release_values_protected(attempt);
+    roll_back_open_transactions(attempt);
+    zval_ptr_dtor(
+        &attempt->exception); /* only roll_back_open_transactions() can have set it again */
     ZVAL_UNDEF(&attempt->exception);
     restore_time_limit(attempt->time_limit);
     php_jobq_process_restore_cwd(attempt->job);
@@ -439,11 +474,11 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 {
     php_jobq_attempt attempt;
     php_jobq_attempt_begin(&attempt, worker, job);
-    if (decode(&attempt) && php_jobq_attempt_find_handler(&attempt)) {
+    if (decode(&attempt) && php_jobq_attempt_prepare(&attempt)) {
         run_handler(&attempt);
-        php_jobq_attempt_resolve(&attempt);
-        end_transactions(&attempt);
-        finalize_outcome(&attempt);
+        php_jobq_attempt_override_outcome(&attempt);
+        roll_back_open_transactions(&attempt);
+        forbid_explicit_outcome(&attempt);
         fire_outcome_event(&attempt);
         run_cleanups(&attempt);
     }
@@ -459,7 +494,7 @@ static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
     if (!job || Z_ISUNDEF(job->on_interrupt)) {
         return;
     }
-    if (!job->decided) {
+    if (!job->is_outcome_set) {
         jobq_job_record_outcome(attempt->job,
                                 timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
                                 PHP_JOBQ_NO_DELAY);
@@ -477,7 +512,7 @@ static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
     zval_ptr_dtor(&callback);
 }
 
-void php_jobq_attempt_interrupt(php_jobq_attempt *attempt)
+void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt)
 {
     int kind = attempt->settled ? JOBQ_INTERRUPT_NONE : jobq_job_interrupted(attempt->job);
     if (kind != JOBQ_INTERRUPT_NONE) {

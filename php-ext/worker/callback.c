@@ -35,9 +35,10 @@ bool php_jobq_is_last_error_fatal(void)
     return PG(last_error_message) && (PG(last_error_type) & E_FATAL_ERRORS);
 }
 
-/* PHP implements exit() as a special exception. An exhausted memory limit can unwind in the same
- * way, and is recognized by status 255 together with a fatal last error. */
-static php_jobq_call_status classify_unwind(void)
+/* Catches the special exception with which PHP implements exit(), and returns EXITED. An exhausted
+ * memory limit can unwind the stack in the same way, and gives FATAL. It is recognized by status
+ * 255 together with a fatal last error. */
+static php_jobq_call_status catch_exit(void)
 {
     bool fatal = EG(exit_status) == PHP_JOBQ_FATAL_EXIT_STATUS && php_jobq_is_last_error_fatal();
     zend_clear_exception();
@@ -48,7 +49,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
 {
     zend_execute_data *frame = EG(current_execute_data);
     volatile bool fatal = false;
-    const int64_t generation = jobq_fork_generation();
+    const int64_t generation = jobq_fork_generation(); /* changes in a forked process */
     clear_last_error();
     EG(exit_status) = 0;
     zend_try
@@ -72,16 +73,18 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
         return PHP_JOBQ_RETURNED;
     }
     return zend_is_unwind_exit(EG(exception)) || zend_is_graceful_exit(EG(exception))
-               ? classify_unwind()
+               ? catch_exit()
                : PHP_JOBQ_THREW;
 }
 
+/* A protected call that does not return after a fatal error, but reports it and ends the
+ * process. */
 php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *),
                                           void *argument)
 {
     const php_jobq_call_status call_status = php_jobq_protected_call(body, argument);
     if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(worker);
+        php_jobq_exit_after_fatal(worker);
     }
     return call_status;
 }
@@ -110,8 +113,9 @@ const zend_function *php_jobq_function_of(zval *callable)
     return is_magic_call ? NULL : function;
 }
 
-/* Registration cannot detect a generator function that is wrapped or looked up later, so the result
- * of each call is checked too. */
+/* Throws if a call has returned a generator that has not run to its end, because its work would
+ * silently be skipped. The check at registration misses functions that are wrapped or looked up
+ * later. */
 static void reject_unfinished_generator(zval *result)
 {
     ZVAL_DEREF(result);
@@ -132,6 +136,7 @@ void php_jobq_method_callable(zval *out, zval *object, const char *method)
     add_next_index_string(out, method);
 }
 
+/* Calls a callable without protection. `result` may be NULL. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result)
 {
     zend_fcall_info fci;
@@ -146,6 +151,7 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
         return FAILURE;
     }
 
+    /* Unlike user functions, built-in ones reject surplus arguments. */
     const zend_function *function = fcc.function_handler;
     if (function->type == ZEND_INTERNAL_FUNCTION &&
         !(function->common.fn_flags & ZEND_ACC_VARIADIC) && n > function->common.num_args) {
@@ -175,13 +181,14 @@ size_t php_jobq_last_error(char *out, size_t size)
     return n < 0 ? 0 : MIN((size_t)n, size - 1);
 }
 
-void php_jobq_report(const char *fmt, ...)
+void php_jobq_log(const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
     zend_string *message = zend_vstrpprintf(0, fmt, args);
     va_end(args);
-    /* Stored text must not control a terminal: replace C0 and C1 control characters. */
+    /* Text from a job must not control a terminal, so control characters become spaces: those of
+     * ASCII, and U+0080 to U+009F, which take two bytes. */
     for (size_t i = 0; i < ZSTR_LEN(message); i++) {
         unsigned char *c = (unsigned char *)ZSTR_VAL(message) + i;
         if (c[0] < ' ' || c[0] == 0x7f) {
@@ -194,17 +201,18 @@ void php_jobq_report(const char *fmt, ...)
     zend_string_release(message);
 }
 
-void php_jobq_report_exception(const char *source)
+void php_jobq_catch_and_log(const char *source)
 {
     zend_object *exception = EG(exception);
     if (!exception) {
         return;
     }
-    php_jobq_report("jobqueue: %s threw %s: %s", source, ZSTR_VAL(exception->ce->name),
-                    php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
+    php_jobq_log("jobqueue: %s threw %s: %s", source, ZSTR_VAL(exception->ce->name),
+                 php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
     zend_clear_exception();
 }
 
+/* Flushes and closes all output buffers, and survives errors in their callbacks. */
 void php_jobq_end_output(void)
 {
     zend_execute_data *frame = EG(current_execute_data);
@@ -219,7 +227,7 @@ void php_jobq_end_output(void)
         }
         zend_end_try();
         if (EG(exception)) {
-            php_jobq_report_exception("an output callback");
+            php_jobq_catch_and_log("an output callback");
         }
     }
     fflush(stdout);

@@ -9,6 +9,9 @@
  *                     if a listener returns false, it takes none until the next such event
  *     child.started   after an exception, the process backs off and fires the event again, for
  *                     the listeners that have not yet succeeded
+ *
+ * `looping` fires periodically between jobs, and child.started once in each process that runs jobs.
+ * In the static functions, `worker` is NULL for a Queue's only event, job.pushed.
  */
 #include "php_jobqueue.h"
 
@@ -31,7 +34,7 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
 
 typedef struct {
     zval *callable, *event;
-    bool returned_false; /* the listener returned false */
+    bool returned_false;
 } listener_call;
 
 static void call_listener(void *argument)
@@ -52,7 +55,9 @@ bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception)
     return jobq_worker_back_off(worker->worker, cause);
 }
 
-/* Handles a listener's exception. Returns RETURNED if the remaining listeners are to be called. */
+/* Handles a listener's exception as the table above says. Returns RETURNED if the remaining
+ * listeners are to be called, and otherwise THREW. The exception stays pending only for
+ * job.processing. */
 static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char *name)
 {
     char source[64];
@@ -65,11 +70,12 @@ static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char
         return PHP_JOBQ_THREW;
     }
     snprintf(source, sizeof(source), "a listener of %s", name);
-    php_jobq_report_exception(source);
+    php_jobq_catch_and_log(source);
     return PHP_JOBQ_RETURNED;
 }
 
-/* Calls one listener. `worker` is NULL for a Queue's event. */
+/* Calls one listener and returns how it ended. In a worker, it then rolls back the database
+ * transactions that the listener has left open. */
 static php_jobq_call_status call_one(php_jobq_worker *worker, zval *callable, zval *event,
                                      const char *name)
 {
@@ -86,12 +92,13 @@ static php_jobq_call_status call_one(php_jobq_worker *worker, zval *callable, zv
             jobq_worker_veto(worker->worker);
         }
         zend_string *uncommitted = php_jobq_transactions_roll_back(worker, /* after_job */ false);
-        php_jobq_transactions_report(uncommitted, "a listener of", name);
+        php_jobq_transactions_log_rollback(uncommitted, "a listener of", name);
     }
     return call_status == PHP_JOBQ_THREW ? handle_exception(worker, name) : call_status;
 }
 
-/* Takes ownership of `event`. */
+/* Calls the listeners in order, until one calls exit() or its exception ends the event. Returns how
+ * the last one ended, and releases `event`. */
 static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, zval *event,
                                      const char *name)
 {
@@ -124,6 +131,8 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, z
     return call_status;
 }
 
+/* Creates the Event and calls its listeners, if there are any. `connection` is the Queue object,
+ * and `queue` is a queue's name. Releases `data`. `job`, `queue` and `data` may be NULL. */
 static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *connection,
                                  const char *name, zval *job, const char *queue, size_t queue_n,
                                  zval *data)

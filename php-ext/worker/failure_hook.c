@@ -3,10 +3,13 @@
  * Runs the failure hook of a dead (permanently failed) job: logs one line, fires job.failed, and
  * calls the handler's `failed` option or failed() method. The hook is a separate attempt with the
  * dead job's timeout. If it throws, it is retried without repeating the log line and the event.
+ *
+ * Two jobs are involved. `dead` is the job that has failed. `attempt.job` is an internal job that
+ * stands for the call of the hook, and has its own counts of failures and crashes.
  */
 #include "php_jobqueue.h"
 
-enum { MAX_PAYLOAD_CRASHES = 2 }; /* after this many crashes, the hook gets no payload */
+enum { MAX_CRASHES_WITH_PAYLOAD = 2 }; /* after this many crashes, the hook gets no payload */
 
 typedef struct {
     php_jobq_attempt attempt;
@@ -21,8 +24,9 @@ static void make_arguments(void *argument)
     /* After repeated crashes of the hook, omit the payload, because decoding it may have caused the
      * crashes. */
     php_jobq_job_info_make(&hook->info, hook->dead,
-                           jobq_job_get(hook->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES);
-    php_jobq_recorded_make(&hook->exception, hook->dead);
+                           jobq_job_get(hook->attempt.job, JOBQ_JOB_CRASHES) <
+                               MAX_CRASHES_WITH_PAYLOAD);
+    php_jobq_recorded_exception_make(&hook->exception, hook->dead);
 }
 
 static void release_arguments(void *argument)
@@ -37,15 +41,15 @@ static void log_dead_job(const jobq_info *dead)
 {
     const char *message = NULL, *reason = jobq_info_text(dead, JOBQ_INFO_REASON, NULL);
     if (reason && strcmp(reason, "cancelled") == 0) {
-        return; /* someone asked for this, possibly for a whole backlog */
+        return; /* cancelling a whole backlog must not flood the log */
     }
     jobq_info_error(dead, NULL, &message, NULL, NULL);
-    php_jobq_report("Queue job %s %s failed permanently: %.2000s",
-                    jobq_display_name(jobq_info_text(dead, JOBQ_INFO_NAME, NULL)),
-                    jobq_info_text(dead, JOBQ_INFO_ID, NULL),
-                    message && *message ? message : reason);
+    php_jobq_log("Queue job %s %s failed permanently: %.2000s",
+                 jobq_display_name(jobq_info_text(dead, JOBQ_INFO_NAME, NULL)),
+                 jobq_info_text(dead, JOBQ_INFO_ID, NULL), message && *message ? message : reason);
 }
 
+/* Calls the listeners of job.failed. Returns false if one has called exit(). */
 static bool fire_job_failed(failure_hook *hook)
 {
     php_jobq_worker *worker = hook->attempt.worker;
@@ -85,31 +89,32 @@ static zval *object_of(zval *callable)
  * of a container's service rather than a class, only the instance can tell. */
 static bool needs_instance(const php_jobq_attempt *attempt)
 {
-    if (attempt->as_job) {
-        return has_failed_method(attempt->as_job);
+    if (attempt->job_class) {
+        return has_failed_method(attempt->job_class);
     }
-    if (Z_TYPE(attempt->spec) != IS_STRING || zend_is_callable((zval *)&attempt->spec, 0, NULL)) {
+    if (Z_TYPE(attempt->given_handler) != IS_STRING ||
+        zend_is_callable((zval *)&attempt->given_handler, 0, NULL)) {
         return false;
     }
-    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->spec));
+    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->given_handler));
     return !EG(exception) && (!ce || has_failed_method(ce));
 }
 
-/* Decodes the payload from which a job object is built. Returns false if it is missing or
- * invalid. */
-static bool decode(failure_hook *hook)
+/* Decodes the payload if the handler is an #[AsJob] class, which is constructed from it. Logs an
+ * error and returns false if that payload is missing or invalid. */
+static bool decode_job_object_payload(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;
     size_t n;
     int format;
     const void *body = jobq_info_body(hook->dead, &n, &format);
-    if (!attempt->as_job) {
+    if (!attempt->job_class) {
         return true;
     }
     if (jobq_info_check(hook->dead) < 0 ||
         php_jobq_decode(format, body, n, /* maps_as_objects */ false, &attempt->payload) < 0) {
-        php_jobq_report("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(attempt->as_job->name),
-                        jobq_error_message(jobq_error_last()));
+        php_jobq_log("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(attempt->job_class->name),
+                     jobq_error_message(jobq_error_last()));
         return false;
     }
     return true;
@@ -119,13 +124,15 @@ static bool decode(failure_hook *hook)
 static void instantiate_handler(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;
-    if (!decode(hook)) {
+    if (!decode_job_object_payload(hook)) {
         return;
     }
     if (php_jobq_handler_build(attempt) == FAILURE) {
-        if (attempt->mismatch) {
-            attempt->mismatch = false;
-            php_jobq_report_exception("cannot call failed(): constructing the job object");
+        /* A retry cannot help if the payload does not fit the constructor, so the hook is skipped.
+         * Any other exception stays pending and fails this attempt. */
+        if (attempt->payload_mismatch) {
+            attempt->payload_mismatch = false;
+            php_jobq_catch_and_log("cannot call failed(): constructing the job object");
         }
         return;
     }
@@ -135,12 +142,13 @@ static void instantiate_handler(failure_hook *hook)
     }
 }
 
-/* Sets the hook's callable to the `failed` option, or else to the handler's failed() method. */
+/* Sets the hook's callable to the `failed` option, or else to the handler's failed() method. It
+ * stays undefined if there is neither. */
 static void find_hook(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;
     int index = jobq_worker_handler_index(attempt->worker->worker, attempt->job);
-    zval *object = object_of(&attempt->spec);
+    zval *object = object_of(&attempt->given_handler);
     if (index >= 0 && Z_TYPE(attempt->worker->handlers[index].failed) != IS_UNDEF) {
         ZVAL_COPY(&hook->callable, &attempt->worker->handlers[index].failed);
     } else if (object && has_failed_method(Z_OBJCE_P(object))) {
@@ -165,9 +173,9 @@ static void call_hook(void *argument)
     php_jobq_call_with_services(&hook->attempt, &hook->callable, arguments, payload, NULL);
 }
 
-/* Returns whether to log the dead job and fire job.failed. `job` is the hook's own job, so its
- * counters describe the hook. After the hook has thrown, the report has already been made. A crash
- * may have prevented the report. It does not count as a failure, so the report is repeated. */
+/* Returns whether to log the dead job and fire job.failed. If an earlier try of the hook has
+ * thrown, both were done then. A crash may have come before them, so they are repeated after a
+ * crash. */
 static bool should_report(const jobq_job *job)
 {
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;
@@ -176,7 +184,7 @@ static bool should_report(const jobq_job *job)
 static void run(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;
-    if (!php_jobq_attempt_find_handler(attempt)) {
+    if (!php_jobq_attempt_prepare(attempt)) {
         return;
     }
     if (should_report(attempt->job)) {
@@ -188,7 +196,7 @@ static void run(failure_hook *hook)
     if (should_report(attempt->job) && !fire_job_failed(hook)) {
         return;
     }
-    if (attempt->interrupt == JOBQ_INTERRUPT_NONE) {
+    if (attempt->interrupt == JOBQ_INTERRUPT_NONE) { /* no timeout or stop request has arrived */
         php_jobq_attempt_call(attempt, call_hook, hook);
     }
 }
@@ -198,7 +206,7 @@ php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job
     failure_hook hook = {.dead = jobq_worker_dead_job(worker->worker)};
     php_jobq_attempt_begin(&hook.attempt, worker, job);
     run(&hook);
-    php_jobq_attempt_resolve(&hook.attempt);
+    php_jobq_attempt_override_outcome(&hook.attempt);
     php_jobq_attempt_call(&hook.attempt, release_arguments, &hook);
     return php_jobq_attempt_finish(&hook.attempt);
 }

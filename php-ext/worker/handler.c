@@ -2,9 +2,11 @@
  *
  * Finds the handler for a job, builds its callable and calls it through the middleware chain.
  *
- * The resolver is the application's callable or PSR-11 container that supplies handlers by name. In
- * an attempt, `spec` is the handler as registered or resolved, and `handler` is the callable built
- * from it.
+ * The resolver is the application's callable or PSR-11 container that supplies handlers by name. It
+ * is asked if no handler is registered. A job class is a class with the attribute #[AsJob].
+ *
+ * In an attempt, `given_handler` is the callable, object or name that was registered or resolved,
+ * and `handler` is the callable built from it.
  */
 #include "php_jobqueue.h"
 
@@ -12,9 +14,9 @@
 
 /* ---- the resolver ---------------------------------------------------------------------------- */
 
-static void report_undeclared(const zend_string *name)
+static void log_not_a_job_class(const zend_string *name)
 {
-    php_jobq_report(
+    php_jobq_log(
         "jobqueue: the job name \"%s\" does not resolve to a class with #[JobQueue\\AsJob]; "
         "add the attribute, or register a handler with Worker::handle()",
         ZSTR_VAL(name));
@@ -38,6 +40,8 @@ static bool container_has(zend_object *container, zend_string *id)
     return known;
 }
 
+/* Sets `out` to the resolver's entry for `id`, or to null. If it is `required`, a container's has()
+ * is skipped, so that get() can autowire the class or explain why it is missing. */
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out)
 {
@@ -55,7 +59,9 @@ zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, b
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* An autowiring container builds any class, so it gets a job's name only if that is a job class. */
+/* Asks the resolver for a job's handler, and sets `out` to null if it has none. A container's get()
+ * is called only for a job class. With autowiring, it would construct any class that the sender of
+ * the job names. */
 static zend_result resolve_job_name(php_jobq_worker *worker, zend_string *name, zval *out)
 {
     zend_object *container = container_of(worker);
@@ -64,7 +70,7 @@ static zend_result resolve_job_name(php_jobq_worker *worker, zend_string *name, 
         return EG(exception) ? FAILURE : SUCCESS;
     }
     if (container && !php_jobq_is_job_class(zend_lookup_class(name))) {
-        report_undeclared(name);
+        log_not_a_job_class(name);
         return EG(exception) ? FAILURE : SUCCESS;
     }
     return php_jobq_resolve_service(worker, name, /* required */ true, out);
@@ -84,31 +90,35 @@ static zend_class_entry *class_of(zval *handler)
     return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
 }
 
-/* Returns whether a resolver's result may run. A resolver that passes the job's name on, as a
- * string or to a container, would let the sender choose any code. So a class or function that is
- * given by its name, and an object whose type is the job's name, must be declared as a job. */
-static bool is_declared(zval *handler, zend_string *job_name)
+/* Returns whether a resolver's result may run. A careless resolver would let the sender of a job
+ * run any code by naming it. These results are therefore rejected, unless they are job classes:
+ *
+ *  - the name of a function or class, as from `fn ($name) => $name`;
+ *  - an instance of the class that the job names, as from `fn ($name) => $container->get($name)`.
+ */
+static bool is_safe_to_run(zval *handler, zend_string *job_name)
 {
-    const zval *target =
+    const zval *receiver =
         Z_TYPE_P(handler) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(handler), 0) : handler;
     if (php_jobq_is_job_class(class_of(handler))) {
         return true;
     }
-    if (!target || Z_TYPE_P(target) != IS_OBJECT) {
-        return !target || Z_TYPE_P(target) != IS_STRING; /* other types fail when they are built */
+    if (!receiver || Z_TYPE_P(receiver) != IS_OBJECT) {
+        return !receiver ||
+               Z_TYPE_P(receiver) != IS_STRING; /* other types fail when they are built */
     }
     const zend_class_entry *named =
         zend_lookup_class_ex(job_name, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
-    return !named || Z_OBJCE_P(target) == zend_ce_closure ||
-           !instanceof_function(Z_OBJCE_P(target), named);
+    return !named || Z_OBJCE_P(receiver) == zend_ce_closure ||
+           !instanceof_function(Z_OBJCE_P(receiver), named);
 }
 
 /* Passes the #[AsJob] options of the resolver's handler to the library, and sets `has_handler` if
  * the job may run now. */
-static void use_resolved(php_jobq_attempt *attempt)
+static void apply_resolved_options(php_jobq_attempt *attempt)
 {
     jobq_worker *worker = attempt->worker->worker;
-    zend_class_entry *ce = class_of(&attempt->spec);
+    zend_class_entry *ce = class_of(&attempt->given_handler);
     php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
     const bool is_failure_hook = jobq_worker_dead_job(worker) != NULL;
     if (attribute && !is_failure_hook &&
@@ -133,17 +143,21 @@ static void use_resolved(php_jobq_attempt *attempt)
     }
     jobq_conf_free(conf);
     attempt->has_handler = rc == 0;
-    attempt->as_job = attribute && Z_TYPE(attempt->spec) == IS_STRING ? ce : NULL;
+    /* A job class that is given by name is constructed from the payload. An object is used as it
+     * is. */
+    attempt->job_class = attribute && Z_TYPE(attempt->given_handler) == IS_STRING ? ce : NULL;
 }
 
+/* Looks for the handler of the attempt `argument`, first among the registered ones. Sets
+ * `has_handler` if it may run. Otherwise it throws, or sets the attempt's outcome to the reason. */
 void php_jobq_handler_find(void *argument)
 {
     php_jobq_attempt *attempt = argument;
     php_jobq_worker *worker = attempt->worker;
     int index = jobq_worker_handler_index(worker->worker, attempt->job);
     if (index >= 0) {
-        ZVAL_COPY(&attempt->spec, &worker->handlers[index].callable);
-        attempt->as_job = worker->handlers[index].as_job;
+        ZVAL_COPY(&attempt->given_handler, &worker->handlers[index].callable);
+        attempt->job_class = worker->handlers[index].job_class;
         attempt->has_handler = true;
         return;
     }
@@ -151,19 +165,19 @@ void php_jobq_handler_find(void *argument)
     size_t n;
     const char *name = jobq_job_name(attempt->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
-    zend_result result = resolve_job_name(worker, id, &attempt->spec);
-    if (result == SUCCESS && !is_declared(&attempt->spec, id)) {
-        report_undeclared(id);
-        zval_ptr_dtor(&attempt->spec);
-        ZVAL_NULL(&attempt->spec);
+    zend_result result = resolve_job_name(worker, id, &attempt->given_handler);
+    if (result == SUCCESS && !is_safe_to_run(&attempt->given_handler, id)) {
+        log_not_a_job_class(id);
+        zval_ptr_dtor(&attempt->given_handler);
+        ZVAL_NULL(&attempt->given_handler);
     }
 
     zend_string_release(id);
     if (result == FAILURE || EG(exception)) {
         return;
     }
-    if (Z_TYPE(attempt->spec) != IS_NULL) {
-        use_resolved(attempt);
+    if (Z_TYPE(attempt->given_handler) != IS_NULL) {
+        apply_resolved_options(attempt);
         return;
     }
     attempt->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
@@ -187,13 +201,13 @@ static zend_result callable_of(zval *object, zval *out)
 }
 
 /* Gets the instance for a class name from the resolver, or else constructs one. */
-static zend_result build_named(php_jobq_attempt *attempt, zval *out)
+static zend_result instantiate_by_name(php_jobq_attempt *attempt, zval *out)
 {
-    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->spec));
+    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->given_handler));
     const bool required = ce && ce->constructor && ce->constructor->common.required_num_args > 0;
     ZVAL_UNDEF(out);
-    if (EG(exception) ||
-        php_jobq_resolve_service(attempt->worker, Z_STR(attempt->spec), required, out) == FAILURE) {
+    if (EG(exception) || php_jobq_resolve_service(attempt->worker, Z_STR(attempt->given_handler),
+                                                  required, out) == FAILURE) {
         return FAILURE;
     }
     if (Z_TYPE_P(out) == IS_OBJECT) {
@@ -202,7 +216,7 @@ static zend_result build_named(php_jobq_attempt *attempt, zval *out)
     php_jobq_unset(out);
     if (!ce) {
         return php_jobq_throw_usage("handler \"%s\": no such function or class",
-                                    Z_STRVAL(attempt->spec));
+                                    Z_STRVAL(attempt->given_handler));
     }
     return php_jobq_construct(ce, NULL, out);
 }
@@ -210,22 +224,23 @@ static zend_result build_named(php_jobq_attempt *attempt, zval *out)
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt)
 {
     zval object;
-    if (!attempt->as_job && zend_is_callable(&attempt->spec, 0, NULL)) {
-        ZVAL_COPY(&attempt->handler, &attempt->spec);
+    if (!attempt->job_class && zend_is_callable(&attempt->given_handler, 0, NULL)) {
+        ZVAL_COPY(&attempt->handler, &attempt->given_handler);
         return SUCCESS;
     }
-    if (Z_TYPE(attempt->spec) == IS_OBJECT) {
-        return callable_of(&attempt->spec, &attempt->handler);
+    if (Z_TYPE(attempt->given_handler) == IS_OBJECT) {
+        return callable_of(&attempt->given_handler, &attempt->handler);
     }
-    if (Z_TYPE(attempt->spec) != IS_STRING) {
+    if (Z_TYPE(attempt->given_handler) != IS_STRING) {
         return php_jobq_throw_type(
             "handler: expected a callable, an object or a class name, got %s",
-            zend_zval_type_name(&attempt->spec));
+            zend_zval_type_name(&attempt->given_handler));
     }
 
-    zend_result result = attempt->as_job ? php_jobq_as_job_build(attempt->as_job, &attempt->payload,
-                                                                 &object, &attempt->mismatch)
-                                         : build_named(attempt, &object);
+    zend_result result = attempt->job_class
+                             ? php_jobq_as_job_build(attempt->job_class, &attempt->payload, &object,
+                                                     &attempt->payload_mismatch)
+                             : instantiate_by_name(attempt, &object);
     if (result == SUCCESS) {
         result = callable_of(&object, &attempt->handler);
     }
@@ -235,8 +250,9 @@ zend_result php_jobq_handler_build(php_jobq_attempt *attempt)
 
 /* ---- calling --------------------------------------------------------------------------------- */
 
-zend_result php_jobq_chain_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
-                               zval *result)
+/* Calls the middleware at `position`, or the handler after the last middleware. */
+zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                                    zval *result)
 {
     enum { JOB, PAYLOAD, NEXT, ARGUMENT_COUNT };
     zval arguments[ARGUMENT_COUNT];
@@ -263,9 +279,9 @@ void php_jobq_handler_run(php_jobq_attempt *attempt)
 {
     zval result;
     ZVAL_UNDEF(&result);
-    zend_result rc = php_jobq_chain_run(attempt, 0, &attempt->payload, &result);
+    zend_result rc = php_jobq_middleware_run(attempt, 0, &attempt->payload, &result);
     if (rc == SUCCESS && !EG(exception) && Z_TYPE(result) > IS_NULL) {
-        php_jobq_result_set_or_report(attempt->job, attempt->as_job, &result);
+        php_jobq_result_set_or_report(attempt->job, attempt->job_class, &result);
     }
     zval_ptr_dtor(&result);
 }

@@ -17,7 +17,7 @@ static void append_frame_field(smart_str *out, HashTable *frame, zend_known_stri
     }
 }
 
-/* "#0 /app/mail.php(12): Mailer->send()" */
+/* Appends a line such as "#0 /app/mail.php(12): Mailer->send()". */
 static void append_frame(smart_str *out, zend_long frame_number, HashTable *frame)
 {
     zval *line = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_LINE));
@@ -35,8 +35,9 @@ static void append_frame(smart_str *out, zend_long frame_number, HashTable *fram
     smart_str_appends(out, "()\n");
 }
 
-/* The Laravel and Symfony adapters call a handler through JobInternals::untilSuspended(). The 40
- * frames below that are the same for every job, and would be most of a dead job's size. */
+/* Returns whether this is the frame at which a trace is cut off. The Laravel and Symfony adapters
+ * call a handler through JobInternals::untilSuspended(). The 40 or so frames that lead there are
+ * the same for every job, and would be most of a failed job's size. */
 static bool is_handler_call(HashTable *frame)
 {
     zval *function = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_FUNCTION));
@@ -51,7 +52,7 @@ static bool has_same_field(HashTable *frame, HashTable *other, zend_known_string
 }
 
 /* Whether the trace of `outer` has the same call, `depth` frames from its end. */
-static bool is_shared(HashTable *frame, zend_long depth, zend_object *outer)
+static bool is_frame_in_outer_trace(HashTable *frame, zend_long depth, zend_object *outer)
 {
     zval rv, *trace = php_jobq_exception_property(outer, ZEND_STR_TRACE, &rv);
     if (Z_TYPE_P(trace) != IS_ARRAY) {
@@ -63,7 +64,9 @@ static bool is_shared(HashTable *frame, zend_long depth, zend_object *outer)
            has_same_field(frame, Z_ARR_P(other), ZEND_STR_FILE);
 }
 
-/* The trace of a previous exception ends where it joins that of `outer`, which may be NULL. */
+/* Appends the exception's stack trace. For a previous exception, `outer` is the one that was
+ * finally thrown, and the trace stops at the first frame that both have. Otherwise `outer` is
+ * NULL. */
 static void append_trace(smart_str *out, zend_object *exception, zend_object *outer)
 {
     zval rv, *frame;
@@ -75,7 +78,7 @@ static void append_trace(smart_str *out, zend_object *exception, zend_object *ou
                 const zend_long depth = zend_array_count(Z_ARR_P(trace)) - frame_number;
                 append_frame(out, frame_number++, Z_ARRVAL_P(frame));
                 if (is_handler_call(Z_ARRVAL_P(frame)) ||
-                    (outer && is_shared(Z_ARRVAL_P(frame), depth, outer))) {
+                    (outer && is_frame_in_outer_trace(Z_ARRVAL_P(frame), depth, outer))) {
                     break;
                 }
             }
@@ -120,6 +123,8 @@ static zend_string *read_string(zend_object *exception, const char *name)
     return Z_TYPE_P(value) == IS_STRING ? zend_string_copy(Z_STR_P(value)) : ZSTR_EMPTY_ALLOC();
 }
 
+/* Describes an exception, with the secrets of `job` (may be NULL) masked in its messages. A
+ * StepFailed only stands for an exception that was stored earlier, so that one is described. */
 php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job)
 {
     smart_str location = {0}, trace = {0};
@@ -140,7 +145,9 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job
     append_location(&location, exception);
     append_trace(&trace, exception, NULL);
     append_previous_exceptions(&trace, exception, job);
-    const char *name = ZSTR_VAL(exception->ce->name); /* an anonymous class's path follows a NUL */
+    /* The name of an anonymous class continues with a NUL and its file's path, which strlen()
+     * drops. */
+    const char *name = ZSTR_VAL(exception->ce->name);
     return (php_jobq_error_text){zend_string_init(name, strlen(name), false), message,
                                  smart_str_extract(&location), smart_str_extract(&trace)};
 }
@@ -153,7 +160,7 @@ void php_jobq_error_text_free(php_jobq_error_text *text)
     zend_string_release(text->trace);
 }
 
-void php_jobq_record_exception(jobq_job *job, zend_object *exception)
+void php_jobq_set_job_exception(jobq_job *job, zend_object *exception)
 {
     php_jobq_error_text text = php_jobq_error_text_of(exception, job);
     jobq_job_set_error(job, ZSTR_VAL(text.class_name), ZSTR_LEN(text.class_name),
@@ -162,15 +169,15 @@ void php_jobq_record_exception(jobq_job *job, zend_object *exception)
     php_jobq_error_text_free(&text);
 }
 
-void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n)
+void php_jobq_set_job_error(jobq_job *job, const char *class_name, const char *message, size_t n)
 {
     jobq_job_set_error(job, class_name, class_name ? strlen(class_name) : 0, message, n, NULL, 0,
                        NULL, 0);
 }
 
-void php_jobq_record_payload_error(jobq_job *job)
+void php_jobq_set_job_payload_error(jobq_job *job)
 {
     char message[1024]; /* a copy, because jobq_job_set_error() invalidates the last error */
     snprintf(message, sizeof(message), "%s", jobq_error_message(jobq_error_last()));
-    php_jobq_record_error(job, "JobQueue\\PayloadException", message, strlen(message));
+    php_jobq_set_job_error(job, "JobQueue\\PayloadException", message, strlen(message));
 }

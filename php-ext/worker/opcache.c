@@ -89,7 +89,7 @@ void php_jobq_opcache_enable(void)
  * began. A worker is one long request, so templates that it generates would never qualify. This is
  * called before each job, and subtracts the worker's uptime from the setting. After 60 seconds it
  * is 2 - 60 = -58, which again means "written at least 2 seconds ago". */
-void php_jobq_opcache_admit_new_files(void)
+void php_jobq_opcache_allow_new_files(void)
 {
     static zend_long current_protection;
     if (!is_enabled) {

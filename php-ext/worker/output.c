@@ -35,6 +35,8 @@ static bool check_stream(zval *value)
     return !EG(exception);
 }
 
+/* Copies the `output` option to `out` if it is a stream or callable. Leaves `out` undefined if the
+ * option is missing, null or a string, and throws for any other value. */
 zend_result php_jobq_output_read(HashTable *options, zval *out)
 {
     zval *value = options ? zend_hash_str_find(options, ZEND_STRL("output")) : NULL;
@@ -87,16 +89,17 @@ typedef struct {
 static void call_output(void *argument)
 {
     output_call *call = argument;
-    ZVAL_STRINGL(&call->line, call->data, call->n); /* may exhaust the memory, too */
+    ZVAL_STRINGL(&call->line, call->data, call->n); /* here, because it can exceed memory_limit */
     php_jobq_call(call->callable, 1, &call->line, NULL);
 }
 
-/* An exception or exit() in the callable does not stop the worker. A fatal error does, but only
- * after the library has returned, because longjmp must not cross library frames. */
+/* Passes one log line to the callable. An exception or exit() in it does not stop the worker. A
+ * fatal error does, but PHP's longjmp must not cross the library's frames. So this only sets
+ * `output_fatal`, and run.c ends the process after the library has returned. */
 static void deliver_line(void *user_data, const char *data, size_t n)
 {
     php_jobq_worker *worker = user_data;
-    if (worker->muted) {
+    if (worker->output_muted) {
         return;
     }
     zend_object *pending = EG(exception);
@@ -105,14 +108,14 @@ static void deliver_line(void *user_data, const char *data, size_t n)
     EG(exception) = NULL;
     switch (php_jobq_protected_call(call_output, &call)) {
     case PHP_JOBQ_THREW:
-        php_jobq_report_exception("the output callable");
+        php_jobq_catch_and_log("the output callable");
         break;
     case PHP_JOBQ_EXITED:
-        php_jobq_report("jobqueue: the output callable called exit(%d), which is ignored",
-                        EG(exit_status));
+        php_jobq_log("jobqueue: the output callable called exit(%d), which is ignored",
+                     EG(exit_status));
         break;
     case PHP_JOBQ_FATAL:
-        worker->muted = worker->output_fatal = true;
+        worker->output_muted = worker->output_fatal = true;
         jobq_worker_stop(worker->worker);
         break;
     default:
@@ -125,9 +128,10 @@ static void deliver_line(void *user_data, const char *data, size_t n)
     EG(exception) = pending;
 }
 
+/* Directs the log to a value from php_jobq_output_read(), until php_jobq_output_release(). */
 zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
 {
-    worker->muted = worker->output_fatal = false;
+    worker->output_muted = worker->output_fatal = false;
     if (Z_TYPE_P(output) == IS_UNDEF) {
         return SUCCESS;
     }

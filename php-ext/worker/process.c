@@ -39,7 +39,8 @@ static zend_object *next_instance(const zend_class_entry *ce, uint32_t *handle)
     return NULL;
 }
 
-/* Calls a function or method of an extension, never an override, and ignores its errors. */
+/* Calls a built-in function or method from the table `functions`, and ignores its errors. Using
+ * PDO's own table bypasses the methods of a subclass. `object` and `argument` may be NULL. */
 static void call_quietly(HashTable *functions, const char *name, zend_object *object,
                          zval *argument, zval *result)
 {
@@ -58,7 +59,7 @@ static void call_quietly(HashTable *functions, const char *name, zend_object *ob
 
 /* ---- database connections -------------------------------------------------------------------- */
 
-/* Stores "" if the object is not connected. */
+/* Writes the name of the PDO's driver, such as "pgsql", or "" if it is not connected. */
 static void get_pdo_driver(zend_object *pdo, char *driver, size_t size)
 {
     zval attribute, name;
@@ -68,7 +69,8 @@ static void get_pdo_driver(zend_object *pdo, char *driver, size_t size)
     zval_ptr_dtor(&name);
 }
 
-/* `probe` is a function that returns an integer for an open connection and throws otherwise. */
+/* Returns whether any object of the class is an open connection. `probe` is a function that returns
+ * an integer for an open connection and throws otherwise. */
 static bool has_open_instance(const char *class_name, const char *probe)
 {
     zend_object *object;
@@ -83,6 +85,8 @@ static bool has_open_instance(const char *class_name, const char *probe)
     return false;
 }
 
+/* If the application is connected to a database server, writes the client's name, such as "PDO
+ * mysql", to `client`. The library calls this before the first fork. */
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size)
 {
     zend_object *object;
@@ -103,7 +107,8 @@ void php_jobq_process_find_connection(void *user_data, char *client, size_t size
     }
 }
 
-/* The SQLite3 class cannot report a transaction, so any instance counts. */
+/* Returns whether an SQLite transaction may be open. The SQLite3 class cannot report a transaction,
+ * so any instance counts. */
 static bool has_sqlite_transaction(void)
 {
     zend_class_entry *pdo = loaded_class("pdo");
@@ -124,13 +129,15 @@ static bool has_sqlite_transaction(void)
 
 /* ---- start and exit of a child --------------------------------------------------------------- */
 
+/* In a new child, sets the parent's shutdown functions aside, and marks the existing objects as
+ * already destructed. */
 void php_jobq_process_disown_inherited(void)
 {
     inherited_shutdown_functions = BG(user_shutdown_function_names);
     BG(user_shutdown_function_names) = NULL;
     for (uint32_t handle = 1; handle < EG(objects_store).top; handle++) {
         zend_object *object = EG(objects_store).object_buckets[handle];
-        /* Other objects are not written to, so that their memory pages stay shared. */
+        /* Objects without a destructor are not marked, so that their memory pages stay shared. */
         if (IS_OBJ_VALID(object) &&
             (object->ce->destructor || object->handlers->dtor_obj != zend_objects_destroy_object)) {
             GC_ADD_FLAGS(object, IS_OBJ_DESTRUCTOR_CALLED);
@@ -150,26 +157,30 @@ static void call_shutdown_functions(void *unused)
     php_call_shutdown_functions();
 }
 
-/* An exception, exit() or a fatal error ends only this step of the shutdown. */
-static void run_step(void (*step)(void *), const char *description)
+/* Runs one stage of the shutdown. An exception, exit() or a fatal error ends only that stage. */
+static void run_shutdown_stage(void (*stage)(void *), const char *description)
 {
-    if (php_jobq_protected_call(step, NULL) == PHP_JOBQ_THREW) {
-        php_jobq_report_exception(description);
+    if (php_jobq_protected_call(stage, NULL) == PHP_JOBQ_THREW) {
+        php_jobq_catch_and_log(description);
     }
 }
 
+/* Runs the child's shutdown functions and destructors. `interrupted` means that a job was cut short
+ * in this process, for example by its timeout. */
 void php_jobq_process_shut_down(bool interrupted)
 {
     /* A shutdown function must not commit half of an interrupted job. The library has closed the
      * network connections, but cannot close those of SQLite. */
     if (!interrupted || !has_sqlite_transaction()) {
-        run_step(call_shutdown_functions, "a shutdown function");
+        run_shutdown_stage(call_shutdown_functions, "a shutdown function");
     }
     if (!interrupted) { /* an interrupted job may have left objects half updated */
-        run_step(call_destructors, "a destructor");
+        run_shutdown_stage(call_destructors, "a destructor");
     }
 }
 
+/* After a fatal error, the inherited shutdown functions do run, because frameworks report such
+ * errors there. The child's own follow. */
 void php_jobq_process_shut_down_after_fatal(void)
 {
     HashTable *own = BG(user_shutdown_function_names);
@@ -192,7 +203,8 @@ void php_jobq_process_save_cwd(void)
     cwd.saved = VCWD_GETCWD(cwd.path, sizeof(cwd.path)) && VCWD_STAT(".", &cwd.status) == 0;
 }
 
-/* Compares inodes instead of paths, because a deployment may rename or delete the directory. */
+/* Reverts a job's chdir(). It compares inodes instead of paths, because a deployment may rename or
+ * delete the directory. */
 void php_jobq_process_restore_cwd(const jobq_job *job)
 {
     zend_stat_t now;
@@ -205,14 +217,15 @@ void php_jobq_process_restore_cwd(const jobq_job *job)
         return;
     }
     if (VCWD_CHDIR(cwd.path) != 0) {
-        php_jobq_report("jobqueue: cannot restore the working directory \"%s\" after job %s",
-                        cwd.path, jobq_job_id(job));
+        php_jobq_log("jobqueue: cannot restore the working directory \"%s\" after job %s", cwd.path,
+                     jobq_job_id(job));
     }
     php_jobq_process_save_cwd();
 }
 
 /* ---- standard streams ------------------------------------------------------------------------ */
 
+/* Gives the constant STDOUT or STDERR a new stream if a job has closed it. */
 static void reopen_constant(const char *name, int fd)
 {
     zval *constant = zend_get_constant_str(name, strlen(name));

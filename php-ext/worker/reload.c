@@ -6,7 +6,8 @@
 
 #include <jobqueue/sys/console.h>
 
-/* PHP only appends to its list of files, so a count identifies those added since the last call. */
+/* Reports the files that were included since the last call. PHP only appends to its list of files,
+ * so a count identifies them. */
 void php_jobq_reload_report(void)
 {
     if (EXPECTED(!jobq_console_reloads())) {
@@ -24,8 +25,8 @@ void php_jobq_reload_report(void)
     JQG(files_reported) = count;
 }
 
-/* A file that failed to compile is not among the included files, so take its name from the
- * exception. */
+/* Reports the file of the pending exception. A file that failed to compile is not among the
+ * included files, but must be watched too. */
 void php_jobq_reload_report_exception(void)
 {
     zval rv;

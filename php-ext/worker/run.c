@@ -7,9 +7,14 @@
  *     inline  the calling process, which runs loop() itself (processes=0)
  *
  * loop() asks the library for the next job, failure hook or event, and runs the PHP code for it.
+ * The library calls each of these a step of the loop (JOBQ_STEP_*), which is unrelated to
+ * Job::step(). A failure hook is the failed() callback of a job that has failed permanently.
  *
  * To retire a child is to have it replaced after its current job. A spawned child (preload=false)
  * is a new program instead of a fork, so it inherits no PHP state.
+ *
+ * If a handler calls exit(), that is caught so that the job's outcome can be stored. A child is
+ * then retired. An inline worker stops, and continues the exit() afterwards.
  */
 #include "php_jobqueue.h"
 
@@ -42,6 +47,7 @@ static void interrupt(void *user_data)
     zend_atomic_bool_store_ex((zend_atomic_bool *)user_data, true);
 }
 
+/* Lists the loaded PHP files, so that the master can notice when the code has changed. */
 static void list_sources(void (*add)(void *list, const char *path), void *list)
 {
     zend_string *path;
@@ -78,11 +84,13 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
 
 /* ---- fatal errors and lifecycle events ------------------------------------------------------- */
 
-ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
+/* Reports PHP's fatal error as a crash of the running job, and does not return. A child exits, and
+ * any other process continues with PHP's own handling of the error. */
+ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker)
 {
     char message[4096];
     size_t n = php_jobq_last_error(message, sizeof(message));
-    worker->muted = true;
+    worker->output_muted = true;
     jobq_worker_fatal(worker->worker, message, n);
     JQG(attempt) = NULL;
     if (!worker->child) {
@@ -96,11 +104,12 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     php_jobq_exit_process(PHP_JOBQ_FATAL_EXIT_STATUS);
 }
 
-/* A fatal error in the output callable takes effect only after the library has returned. */
+/* Ends the process if the application's callable for log lines has had a fatal error. That happens
+ * inside a library call, so output.c can only note it. */
 static void end_if_output_was_fatal(php_jobq_worker *worker)
 {
     if (worker->output_fatal) {
-        php_jobq_fatal(worker);
+        php_jobq_exit_after_fatal(worker);
     }
 }
 
@@ -110,7 +119,9 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     return php_jobq_fire(worker, name, NULL, NULL, 0, data) == PHP_JOBQ_EXITED;
 }
 
-/* Repeats a listener that throws until the worker stops. Returns true if one called exit(). */
+/* Fires child.started, and again after each exception of a listener. In between, jobq_worker_next()
+ * waits for a backoff, and returns EVENT unless the worker is stopping. Returns true if a listener
+ * called exit(). */
 static bool fire_child_started(php_jobq_worker *worker)
 {
     php_jobq_call_status call_status;
@@ -124,7 +135,8 @@ static bool fire_child_started(php_jobq_worker *worker)
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* The event is skipped after an interrupted job, which may have left objects half updated. */
+/* Fires child.stopping, unless a timeout or stop request has interrupted a job in this process.
+ * That job may have left objects half updated. */
 static void fire_child_stopping(php_jobq_worker *worker)
 {
     if (!jobq_worker_is_interrupted(worker->worker)) {
@@ -132,7 +144,7 @@ static void fire_child_stopping(php_jobq_worker *worker)
     }
 }
 
-static void fire_stopping(php_jobq_worker *worker, int code)
+static void fire_worker_stopping(php_jobq_worker *worker, int code)
 {
     zval data;
     const char *reason = jobq_worker_stop_reason(worker->worker);
@@ -145,7 +157,7 @@ static void fire_stopping(php_jobq_worker *worker, int code)
 
 /* ---- events from the library ----------------------------------------------------------------- */
 
-static void event_data(const jobq_event *event, zval *out)
+static void convert_event_data(const jobq_event *event, zval *out)
 {
     const jobq_event_field *field;
     array_init(out);
@@ -177,7 +189,7 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     size_t queue_n = 0;
     const char *queue = jobq_event_queue(event, &queue_n);
     jobq_job *job = jobq_event_job(event);
-    event_data(event, &data);
+    convert_event_data(event, &data);
     ZVAL_NULL(&object);
     if (job) { /* a payload that cannot be decoded is null */
         php_jobq_decode_payload(job, /* maps_as_objects */ false, &payload);
@@ -193,22 +205,24 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-/* Saves or restores the application's signal handlers, one of which may run meanwhile. */
-static void call_with_signals(php_jobq_worker *worker, void (*body)(void *),
-                              php_jobq_signals *saved)
+/* Calls php_jobq_signals_save() or _restore(), which keep a job's pcntl_signal() from affecting
+ * later jobs. A signal handler may run meanwhile, so its exception or exit() is caught. */
+static void save_or_restore_signals(php_jobq_worker *worker, void (*body)(void *),
+                                    php_jobq_signals *saved)
 {
     retire_if_exited(worker, php_jobq_worker_call(worker, body, saved));
-    php_jobq_report_exception("a signal handler");
+    php_jobq_catch_and_log("a signal handler");
 }
 
-/* A step is a job, a failure hook or an event. Returns true if a job or hook called exit(). */
+/* Runs a job, a failure hook or an event's listeners. Returns true if a job or hook called
+ * exit(). */
 static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_event *event)
 {
     if (step == JOBQ_STEP_EVENT) {
         deliver_event(worker, event);
         return false;
     }
-    php_jobq_opcache_admit_new_files();
+    php_jobq_opcache_allow_new_files();
     const php_jobq_call_status call_status = step == JOBQ_STEP_JOB
                                                  ? php_jobq_attempt_run(worker, job)
                                                  : php_jobq_failure_hook_run(worker, job);
@@ -216,14 +230,15 @@ static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_even
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* Returns a negative code on a library error. In inline mode, exit() in user code ends the loop and
- * sets *exited_out. */
+/* Runs steps until the worker stops, and counts the jobs in *jobs_out. The result is negative after
+ * a library error, and has no other meaning. In inline mode, exit() in a job or failure hook ends
+ * the loop and sets *exited_out, which must be false at first. */
 static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
 {
     php_jobq_signals signals = {.worker = worker->worker};
     int step = 0;
     php_jobq_process_save_cwd();
-    call_with_signals(worker, php_jobq_signals_save, &signals);
+    save_or_restore_signals(worker, php_jobq_signals_save, &signals);
     while (!*exited_out) {
         jobq_job *job = NULL;
         jobq_event *event = NULL;
@@ -234,7 +249,7 @@ static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
         }
         *jobs_out += step == JOBQ_STEP_JOB;
         *exited_out = run_step(worker, step, job, event) && !worker->child;
-        call_with_signals(worker, php_jobq_signals_restore, &signals);
+        save_or_restore_signals(worker, php_jobq_signals_restore, &signals);
     }
     php_jobq_signals_free(&signals);
     return step;
@@ -257,21 +272,22 @@ static void run_child(php_jobq_worker *worker)
     php_jobq_process_shut_down(interrupted);
 }
 
-/* PHP's exit() is caught by the protected call. The C function exit() is called only by an
- * extension or by Zend when the system is out of memory, so it is reported as a crash. */
+/* An atexit() handler that reports the running job as crashed. PHP's exit() never gets here. The C
+ * function is called only by an extension, or by PHP when the system is out of memory. */
 static void handle_native_exit(void)
 {
-    const php_jobq_attempt *a = JQG(attempt);
-    if (a && !a->settled) {
-        jobq_worker_fatal(a->worker->worker,
+    const php_jobq_attempt *attempt = JQG(attempt);
+    if (attempt && !attempt->settled) {
+        jobq_worker_fatal(attempt->worker->worker,
                           ZEND_STRL("PHP or an extension ended the process with exit(); "
                                     "the system may be out of memory"));
         _exit(EXIT_FAILURE);
     }
 }
 
-/* Also catches fatal errors outside user code, such as running out of memory while building an
- * event. A child must not run PHP's normal shutdown, which would release the master's resources. */
+/* Runs a child until its process exits. A child must not run PHP's normal shutdown, which would
+ * release the master's resources. So this also catches fatal errors outside user code, such as
+ * running out of memory while building an event. */
 static ZEND_COLD void child_main(php_jobq_worker *worker)
 {
     zend_execute_data *frame = EG(current_execute_data);
@@ -286,7 +302,7 @@ static ZEND_COLD void child_main(php_jobq_worker *worker)
     zend_catch
     {
         EG(current_execute_data) = frame;
-        php_jobq_fatal(worker);
+        php_jobq_exit_after_fatal(worker);
     }
     zend_end_try();
     php_jobq_end_output();
@@ -294,7 +310,7 @@ static ZEND_COLD void child_main(php_jobq_worker *worker)
     php_jobq_exit_process(0); /* not reached: finish does not return in a child */
 }
 
-/* Resumes the exit() of an inline handler after its job's outcome has been recorded. */
+/* Continues an exit() that was caught. Returns -1, because PHP implements it as an exception. */
 static int rethrow_exit(int status)
 {
     EG(exit_status) = status;
@@ -308,7 +324,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     end_if_output_was_fatal(worker);
     php_jobq_transactions_begin_run(worker);
     bool exited = fire_child_started(worker);
-    worker->exit_status = EG(exit_status);
+    worker->exit_status = EG(exit_status); /* of a listener's exit(); a job's exit() replaces it */
     int rc = exited ? 0 : loop(worker, &exited, jobs_out);
     int status = worker->exit_status;
     if (rc < 0) {
@@ -327,6 +343,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     if (EG(exception) || php_jobq_check(code) == FAILURE) {
         return -1;
     }
+    /* Even after exit(0), the worker has ended early, which must not look like success. */
     return exited ? rethrow_exit(status ? status : JOBQ_EXIT_INTERRUPTED) : code;
 }
 
@@ -363,6 +380,8 @@ static void flush_output(void)
     sapi_flush();
 }
 
+/* Continues in the role that jobq_worker_start() has returned, which is negative after an error.
+ * `code` is the master's exit code. Returns the exit code, or -1 with an exception pending. */
 static int run_role(php_jobq_worker *worker, int role, int code)
 {
     int64_t jobs = 0;
@@ -381,11 +400,12 @@ static int run_role(php_jobq_worker *worker, int role, int code)
     }
 }
 
-/* Returns the exit code, or -1 with an exception pending. */
-static int run_with_output(php_jobq_worker *worker, const char *const *queues, size_t count,
-                           const jobq_conf *overrides)
+/* Runs the worker between the events worker.starting and worker.stopping. Returns the exit code, or
+ * -1 with an exception pending. */
+static int start_and_run(php_jobq_worker *worker, const char *const *queues, size_t count,
+                         const jobq_conf *overrides)
 {
-    int code = 0, status = EG(exit_status);
+    int code = 0, saved_status = EG(exit_status);
     JQG(worker_running) = true;
     worker->started_listeners = 0;
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
@@ -401,8 +421,8 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
     code = run_role(worker, role, code);
     JQG(worker_running) = false;
     if (role >= 0 && !EG(exception)) {
-        fire_stopping(worker, code);
-        EG(exit_status) = status;
+        fire_worker_stopping(worker, code);
+        EG(exit_status) = saved_status;
     }
     return code;
 }
@@ -420,12 +440,14 @@ int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size
     }
     const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
-    int code = run_with_output(worker, queues, count, overrides);
+    int code = start_and_run(worker, queues, count, overrides);
     PG(ignore_user_abort) = saved_ignore_abort;
     php_jobq_output_release(worker);
     return code;
 }
 
+/* Runs the pools of Worker::pools() if there are any and no queues are given, and otherwise one
+ * worker. */
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output)
 {
@@ -434,10 +456,11 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
                : php_jobq_run_worker(worker, queues, count, overrides, output);
 }
 
+/* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count)
 {
     int64_t jobs = 0;
-    int status = EG(exit_status);
+    int saved_status = EG(exit_status);
     if (!php_jobq_check_can_run()) {
         return -1;
     }
@@ -455,6 +478,6 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
     if (code < 0) {
         return -1;
     }
-    EG(exit_status) = status;
+    EG(exit_status) = saved_status;
     return jobs > 0;
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores pcntl's signal handlers and its asynchronous mode after a job or event. The library
- * restores timers, the signal mask and the handlers that the kernel knows.
+ * Keeps a job's calls of pcntl_signal() and pcntl_async_signals() from affecting later jobs. The
+ * worker saves these settings before its first job, and restores them after each job or event.
+ *
+ * pcntl keeps its own table of PHP handlers, which this file restores. jobq_worker_reset_signals()
+ * restores the kernel's state: timers, the signal mask and the C handlers.
  */
 #include "php_jobqueue.h"
 
@@ -15,8 +18,9 @@ static zend_function *find_function(const char *name)
     return zend_hash_str_find_ptr(EG(function_table), name, strlen(name));
 }
 
-/* Makes no system call. */
-static void read_value(const php_jobq_signals *saved, size_t i, zval *out)
+/* Reads the current handler of signal `i`, or the asynchronous mode. This makes no system call, so
+ * it is cheap enough to repeat after every job. */
+static void read_setting(const php_jobq_signals *saved, size_t i, zval *out)
 {
     zval number;
     ZVAL_LONG(&number, (zend_long)i);
@@ -24,7 +28,7 @@ static void read_value(const php_jobq_signals *saved, size_t i, zval *out)
                              NULL, out, i == ASYNC_MODE ? 0 : 1, &number, NULL);
 }
 
-static void write_value(php_jobq_signals *saved, size_t i)
+static void restore_setting(php_jobq_signals *saved, size_t i)
 {
     zval arguments[2];
     ZVAL_LONG(&arguments[0], (zend_long)i);
@@ -46,7 +50,7 @@ void php_jobq_signals_save(void *signals)
         return; /* pcntl is not loaded, or disable_functions lists them */
     }
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(saved->values); i++) {
-        read_value(saved, i, &saved->values[i]);
+        read_setting(saved, i, &saved->values[i]);
     }
 }
 
@@ -56,21 +60,23 @@ void php_jobq_signals_restore(void *signals)
     bool changed = false;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(saved->values) && !Z_ISUNDEF(saved->values[i]); i++) {
         zval current;
-        read_value(saved, i, &current);
+        read_setting(saved, i, &current);
         if (!zend_is_identical(&current, &saved->values[i])) {
             if (!changed) {
-                jobq_worker_reset_signals(saved->worker); /* no alarm may outlive its handler */
+                /* The job's alarm must be cancelled before its handler is removed. */
+                jobq_worker_reset_signals(saved->worker);
             }
             changed = true;
-            write_value(saved, i);
+            restore_setting(saved, i);
         }
         zval_ptr_dtor(&current);
-        php_jobq_report_exception("a signal handler");
+        php_jobq_catch_and_log("a signal handler");
     }
     if (!changed) {
         return;
     }
 
+    /* pcntl_signal() has also changed the C handlers, so the worker's own are installed again. */
     jobq_worker_reset_signals(saved->worker);
     /* Signals that pcntl has queued must not reach the handlers of a later job. */
     zend_function *dispatch = find_function("pcntl_signal_dispatch");
@@ -86,6 +92,8 @@ void php_jobq_signals_free(php_jobq_signals *saved)
     }
 }
 
+/* Makes the kernel ignore SIGHUP if PHP was started under nohup. PHP catches and discards the
+ * signal instead, which the library cannot see and new programs would not inherit. */
 void php_jobq_signals_keep_nohup(void)
 {
     struct sigaction action = {0};

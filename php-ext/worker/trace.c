@@ -16,7 +16,8 @@ static bool is_user_code(const zend_execute_data *frame)
     return frame && frame->func && ZEND_USER_CODE(frame->func->type) && frame->opline;
 }
 
-/* A frame that is about to be unwound points to an instruction without a line. */
+/* Returns the line that a frame is executing. While an exception unwinds the frame, its instruction
+ * has no line, and PHP supplies that of the throw. */
 static uint32_t line_of(const zend_execute_data *frame)
 {
     return frame->opline->lineno ? frame->opline->lineno : zend_get_executed_lineno();
@@ -32,10 +33,13 @@ static void format_function(const zend_execute_data *frame, char *out, size_t si
              name ? ZSTR_VAL(name) : "require");
 }
 
+/* Fills the zeroed `out` with the innermost file:line and function, and with the stack in the
+ * format of getTraceAsString(). As there, each line has a function and the place from which it was
+ * called. */
 void php_jobq_trace_write(jobq_trace *out)
 {
     const zend_execute_data *frame = EG(current_execute_data);
-    char *at = out->text;
+    char *cursor = out->text;
     char function[sizeof(out->function)];
     const char *const end = out->text + sizeof(out->text);
     int number = 0;
@@ -55,21 +59,24 @@ void php_jobq_trace_write(jobq_trace *out)
         if (number == 0) {
             strlcpy(out->function, function, sizeof(out->function));
         }
-        const size_t room = (size_t)(end - at);
+        const size_t room = (size_t)(end - cursor);
         if (is_user_code(caller)) {
-            at += slprintf(at, room, "#%d %s(%u): %s()\n", number,
-                           ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function);
+            cursor +=
+                slprintf(cursor, room, "#%d %s(%u): %s()\n", number,
+                         ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function);
         } else {
-            at += slprintf(at, room, "#%d [internal function]: %s()\n", number, function);
+            cursor += slprintf(cursor, room, "#%d [internal function]: %s()\n", number, function);
         }
         number++;
         if (strcmp(function, "JobQueue\\Internal\\JobInternals::untilSuspended") == 0) {
-            break; /* see is_handler_call() in job_error.c */
+            break; /* an adapter calls the handler here; the other frames are the framework's */
         }
     }
-    slprintf(at, (size_t)(end - at), "#%d {main}", number);
+    slprintf(cursor, (size_t)(end - cursor), "#%d {main}", number);
 }
 
+/* PHP calls this for every error, before it unwinds the stack. For a job's fatal error, it has the
+ * library call php_jobq_trace_write() and keep the result. */
 void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message)
 {
     (void)file, (void)line, (void)message;
@@ -101,6 +108,8 @@ static void parse_frames(const char *text, zval *out)
     }
 }
 
+/* Sets the exception's file, line and trace from stored text. Does nothing if `trace` is NULL or
+ * not in PHP's format. */
 void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace)
 {
     zend_class_entry *base = zend_get_exception_base(exception);

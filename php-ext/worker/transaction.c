@@ -22,15 +22,18 @@ enum { PGSQL_TRANSACTION_IDLE = 0, PGSQL_TRANSACTION_ACTIVE = 1 };
 enum { CR_COMMANDS_OUT_OF_SYNC = 2014 }; /* an error number of the MySQL client */
 enum { MAX_NESTING = 100 }; /* rollBack() of a subclass may end only the innermost transaction */
 
-/* An entry is reused after its connection was destroyed, and freed only with the worker. User code
- * may therefore add a connection while the list is being traversed. */
+/* One connection in the worker's list. An entry is reused after its connection was destroyed, and
+ * freed only with the worker. User code may therefore add a connection while the list is being
+ * traversed. */
 typedef struct php_jobq_connection {
     struct php_jobq_connection *next;
     zval reference;  /* a WeakReference */
-    char name[32];   /* for messages, such as "PDO pgsql" */
+    char name[32];   /* the client and driver: "pgsql", "PDO mysql" and so on */
     bool autocommit; /* at the last check */
-    bool ignored;    /* its transaction predates the run, or it is no longer usable */
-} connection;
+    /* It is neither pinged nor rolled back until it is next seen outside a transaction. This is
+     * set if its transaction was open before the worker got it, or if it is broken. */
+    bool ignored;
+} connection_entry;
 
 /* ---- calls to PDO and pgsql ------------------------------------------------------------------ */
 
@@ -54,6 +57,7 @@ static void call(zend_object *db, const char *name, zval *argument, zval *result
     } else {
         zend_call_method(NULL, NULL, NULL, name, strlen(name), result, 1 + count, &first, argument);
     }
+    /* Both extensions throw a plain Error if the connection is not open. */
     if (EG(exception) && EG(exception)->ce == zend_ce_error) {
         zend_clear_exception();
     }
@@ -69,7 +73,8 @@ static zend_long call_for_integer(zend_object *db, const char *name, zval *argum
     return value;
 }
 
-/* Both extensions also report a transaction if they know that a PostgreSQL connection is lost. */
+/* Returns whether a transaction is open. PDO and pgsql also report one if they know that a
+ * PostgreSQL connection is lost, and the rollback then fails. */
 static bool in_transaction(zend_object *db)
 {
     if (is_instance(db, "pdo")) {
@@ -77,8 +82,8 @@ static bool in_transaction(zend_object *db)
     }
     zend_long status = call_for_integer(db, "pg_transaction_status", NULL);
     if (status == PGSQL_TRANSACTION_ACTIVE) {
-        /* The status follows the last result of an asynchronous query. This reads what has arrived,
-         * without waiting or discarding a result. */
+        /* ACTIVE means that an asynchronous query is running, and remains until its reply is read.
+         * This call reads what has arrived, without waiting or discarding a result. */
         call_for_integer(db, "pg_connection_busy", NULL);
         status = call_for_integer(db, "pg_transaction_status", NULL);
     }
@@ -97,7 +102,7 @@ static bool roll_back_once(zend_object *db)
     return succeeded;
 }
 
-/* Returns whether the connection is idle afterwards. */
+/* Rolls back all nested transactions. Returns whether none is open afterwards. */
 static bool roll_back(zend_object *db)
 {
     for (int level = 0; level < MAX_NESTING && roll_back_once(db); level++) {
@@ -110,7 +115,7 @@ static bool roll_back(zend_object *db)
 
 /* Returns whether the last statement failed only because an earlier result is still being read, and
  * then discards its exception. */
-static bool has_unread_result(zend_object *mysql)
+static bool catch_unread_result_error(zend_object *mysql)
 {
     zend_object *pending = EG(exception);
     zval info;
@@ -128,9 +133,9 @@ static bool has_unread_result(zend_object *mysql)
     return is_unread;
 }
 
-/* Returns whether a statement fails on an idle connection to a server. Neither statement begins a
- * transaction or leaves a result to be read. */
-static bool is_lost(const connection *entry, zend_object *db)
+/* Pings a connection to a server, and returns true if that fails. Neither "DO 1" nor "SELECT 1"
+ * begins a transaction or leaves a result to be read. */
+static bool is_lost(const connection_entry *entry, zend_object *db)
 {
     const bool is_mysql = strcmp(entry->name, "PDO mysql") == 0, is_pdo = is_instance(db, "pdo");
     zval sql, result;
@@ -146,11 +151,12 @@ static bool is_lost(const connection *entry, zend_object *db)
     const bool failed = EG(exception) || Z_TYPE(result) == IS_FALSE;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&sql);
-    return failed && !(is_mysql && has_unread_result(db));
+    return failed && !(is_mysql && catch_unread_result_error(db));
 }
 
-/* The drivers for PostgreSQL and SQLite have no such attribute, and would raise an error. */
-static bool has_autocommit(const connection *entry, zend_object *db)
+/* Returns whether autocommit is on. Only MySQL is asked, because the drivers for PostgreSQL and
+ * SQLite always have it, and would raise an error for the attribute. */
+static bool has_autocommit(const connection_entry *entry, zend_object *db)
 {
     zval attribute;
     ZVAL_LONG(&attribute, PDO_ATTR_AUTOCOMMIT);
@@ -161,7 +167,7 @@ static bool has_autocommit(const connection *entry, zend_object *db)
 /* ---- the list -------------------------------------------------------------------------------- */
 
 /* Returns the connection, which the caller releases, or NULL if it was destroyed. */
-static zend_object *acquire(const connection *entry)
+static zend_object *get_connection(const connection_entry *entry)
 {
     zval db;
     ZVAL_UNDEF(&db);
@@ -170,7 +176,7 @@ static zend_object *acquire(const connection *entry)
 }
 
 /* Records the state in which the worker receives the connection. */
-static void inspect(connection *entry, zend_object *db)
+static void note_initial_state(connection_entry *entry, zend_object *db)
 {
     zval attribute, driver;
     strcpy(entry->name, "pgsql");
@@ -187,7 +193,7 @@ static void inspect(connection *entry, zend_object *db)
 
 zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
 {
-    connection *entry = NULL;
+    connection_entry *entry = NULL;
     zval reference;
     if (!is_instance(Z_OBJ_P(db), "pdo") && !is_instance(Z_OBJ_P(db), "pgsql\\connection")) {
         zend_argument_type_error(1,
@@ -197,8 +203,8 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
         return FAILURE;
     }
 
-    for (connection *other = worker->connections; other; other = other->next) {
-        zend_object *known = acquire(other);
+    for (connection_entry *other = worker->connections; other; other = other->next) {
+        zend_object *known = get_connection(other);
         if (!known) {
             entry = other; /* its connection was destroyed, so it can be reused */
             continue;
@@ -223,8 +229,8 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
 
     zval_ptr_dtor(&entry->reference);
     entry->reference = reference;
-    if (worker->runs_jobs) {
-        inspect(entry, Z_OBJ_P(db));
+    if (worker->runs_jobs) { /* otherwise this is done when the worker starts */
+        note_initial_state(entry, Z_OBJ_P(db));
     }
     return EG(exception) ? FAILURE : SUCCESS;
 }
@@ -232,7 +238,7 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
 void php_jobq_connections_free(php_jobq_worker *worker)
 {
     while (worker->connections) {
-        connection *entry = worker->connections;
+        connection_entry *entry = worker->connections;
         worker->connections = entry->next;
         zval_ptr_dtor(&entry->reference);
         efree(entry);
@@ -242,22 +248,24 @@ void php_jobq_connections_free(php_jobq_worker *worker)
 /* ---- checks ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    void (*visit)(void *state, connection *entry, zend_object *db);
+    void (*visit)(void *state, connection_entry *entry, zend_object *db);
     void *state;
-    connection *current;
+    connection_entry *current;
 } traversal;
 
 static void visit_current(void *argument)
 {
     const traversal *visitor = argument;
-    zend_object *db = acquire(visitor->current);
+    zend_object *db = get_connection(visitor->current);
     if (db) {
         visitor->visit(visitor->state, visitor->current, db);
         OBJ_RELEASE(db);
     }
 }
 
-/* Visits each connection in a protected call, and preserves how the preceding user code ended. */
+/* Calls the visitor for each connection that still exists. Its exceptions are logged, and exit() is
+ * ignored. The pending exception and exit status of the preceding handler or listener are
+ * preserved. */
 static void visit_all(php_jobq_worker *worker, traversal visitor)
 {
     zend_object *pending = EG(exception);
@@ -268,11 +276,12 @@ static void visit_all(php_jobq_worker *worker, traversal visitor)
     }
 
     EG(exception) = NULL;
-    JQG(attempt) = NULL; /* a JobTimeout would look like a failed rollback */
+    /* Hiding the attempt delays its JobTimeout, which would look like a failed rollback here. */
+    JQG(attempt) = NULL;
     for (visitor.current = worker->connections; visitor.current;
          visitor.current = visitor.current->next) {
         php_jobq_worker_call(worker, visit_current, &visitor);
-        php_jobq_report_exception("a database connection");
+        php_jobq_catch_and_log("a database connection");
     }
 
     JQG(attempt) = attempt;
@@ -283,10 +292,10 @@ static void visit_all(php_jobq_worker *worker, traversal visitor)
     EG(exception) = pending;
 }
 
-static void visit_at_start(void *unused, connection *entry, zend_object *db)
+static void visit_at_start(void *unused, connection_entry *entry, zend_object *db)
 {
     (void)unused;
-    inspect(entry, db);
+    note_initial_state(entry, db);
 }
 
 void php_jobq_transactions_begin_run(php_jobq_worker *worker)
@@ -295,7 +304,7 @@ void php_jobq_transactions_begin_run(php_jobq_worker *worker)
     visit_all(worker, (traversal){.visit = visit_at_start});
 }
 
-static void ping(void *any_lost, connection *entry, zend_object *db)
+static void ping(void *any_lost, connection_entry *entry, zend_object *db)
 {
     if (!entry->ignored && is_lost(entry, db)) {
         entry->ignored = true;
@@ -319,13 +328,15 @@ typedef struct {
     zend_string *uncommitted; /* the name of the first connection to report, or NULL */
 } rollback_state;
 
-static void end_transaction(void *state, connection *entry, zend_object *db)
+/* Rolls back one connection's open transaction, and notes the connection if that must be
+ * reported. */
+static void end_transaction(void *state, connection_entry *entry, zend_object *db)
 {
     rollback_state *rollback = state;
     const bool had_autocommit = entry->autocommit;
     entry->autocommit = has_autocommit(entry, db);
     if (rollback->after_job && had_autocommit && !entry->autocommit) {
-        /* Later jobs would not commit their writes. */
+        /* Later jobs would not commit their writes, so the worker replaces this process. */
         jobq_worker_retire(rollback->worker, ZEND_STRL("a job has left autocommit turned off"));
     }
     if (!in_transaction(db)) {
@@ -335,17 +346,22 @@ static void end_transaction(void *state, connection *entry, zend_object *db)
     if (entry->ignored) {
         return;
     }
-    if (!roll_back(db)) {
+    const bool rollback_failed = !roll_back(db);
+    if (rollback_failed) {
         entry->ignored = true;
         jobq_worker_abandon_connection(rollback->worker);
     }
 
-    /* Without autocommit, any query begins a transaction, so only a failed rollback is reported. */
-    if ((entry->autocommit || entry->ignored) && !rollback->uncommitted) {
+    /* With autocommit, user code has begun the transaction explicitly and forgotten to end it.
+     * Without autocommit, any query begins a transaction, so only a failed rollback is reported. */
+    if ((entry->autocommit || rollback_failed) && !rollback->uncommitted) {
         rollback->uncommitted = zend_string_init(entry->name, strlen(entry->name), false);
     }
 }
 
+/* Returns the name of a connection whose transaction was explicit or could not be rolled back, or
+ * NULL. The caller releases it. `after_job` is false after a listener, which may turn autocommit
+ * off. */
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job)
 {
     rollback_state rollback = {.worker = worker->worker, .after_job = after_job};
@@ -353,10 +369,12 @@ zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after
     return rollback.uncommitted;
 }
 
+/* Returns the name of a connection on which user code has explicitly begun a transaction, or
+ * NULL. */
 const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
 {
-    for (const connection *entry = worker->connections; entry; entry = entry->next) {
-        zend_object *db = entry->ignored ? NULL : acquire(entry);
+    for (const connection_entry *entry = worker->connections; entry; entry = entry->next) {
+        zend_object *db = entry->ignored ? NULL : get_connection(entry);
         if (!db) {
             continue;
         }
@@ -369,11 +387,12 @@ const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
     return NULL;
 }
 
-void php_jobq_transactions_report(zend_string *name, const char *source, const char *id)
+/* Logs and releases the result of php_jobq_transactions_roll_back(), unless it is NULL. */
+void php_jobq_transactions_log_rollback(zend_string *name, const char *source, const char *id)
 {
     if (name) {
         zend_string *message = php_jobq_uncommitted_message(name);
-        php_jobq_report("jobqueue: %s %s: %s", source, id, ZSTR_VAL(message));
+        php_jobq_log("jobqueue: %s %s: %s", source, id, ZSTR_VAL(message));
         zend_string_release(message);
         zend_string_release(name);
     }
