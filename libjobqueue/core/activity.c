@@ -29,28 +29,32 @@
 
 enum {
     MINUTE_MS = 60000,
-    HEADER_MAX = 8192,
+    /* A summary omits a header (the job's encoded options) or arguments above these sizes. */
+    HEADER_MAX_BYTES = 8192,
     ARGUMENTS_MAX_BYTES = 2048,
-    KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
+    /* One entry for each job name, and one for "all other names", in each retained period. */
+    MAX_NAME_ENTRIES =
+        (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
     /* A process trims a queue when it first writes to it. With very many queues, that could cost a
      * trim for almost every job. Beyond this number of queues, the first trim therefore waits for a
      * random number of attempts. */
     PROMPTLY_TRIMMED_QUEUES = 16,
     FIRST_TRIM_MAX_ATTEMPTS = 200,
-    /* A process that ends sooner never counts its queues. */
+    /* The delay before the first backlog sample, which spares short-lived processes the cost. */
     FIRST_SAMPLE_MS = 5000,
-    SAMPLE_PAUSE_FACTOR = 4, /* the pause after a step of counting, relative to the step */
-    /* Counting takes time in proportion to the backlog, and may use one part in this many. */
+    SAMPLE_PAUSE_FACTOR = 4, /* after counting a page, wait this many times as long as it took */
+    /* Counting a large backlog is slow, so samples are spaced to take at most 1/200 of the time. */
     SAMPLE_BUDGET_DIVISOR = 200
 };
 
-/* The weight of each kind that the store keeps for a queue. */
-static const int64_t kept_weight[] = {
-    [JOBQ__ACTIVITY_NAME] = KEPT_NAMES, [JOBQ__ACTIVITY_USAGE] = KEPT_NAMES};
+/* How many entries the store keeps per queue, indexed by kind. Other kinds have no such limit. */
+static const int64_t max_entries[] = {
+    [JOBQ__ACTIVITY_NAME] = MAX_NAME_ENTRIES, [JOBQ__ACTIVITY_USAGE] = MAX_NAME_ENTRIES};
 
+/* The unwritten statistics of one job name. */
 typedef struct {
-    jobq_activity attempts, usage;
-    /* The peak and the data of the JOBQ__ACTIVITY_FAILURE entry, if an attempt has failed. */
+    jobq_activity attempts, usage; /* of the kinds JOBQ__ACTIVITY_NAME and JOBQ__ACTIVITY_USAGE */
+    /* The latest failure, if any. `failure` is the job's id, a NUL byte and the error's class. */
     int64_t failed_at_ms;
     size_t failure_size;
     char failure[JOBQ_ID_SIZE + JOBQ__JOB_ERROR_CLASS_MAX + 1];
@@ -59,31 +63,34 @@ typedef struct {
 /* The current or latest sample of a queue's backlog. */
 typedef struct {
     jobq__backlog_count count;
-    bool is_counting;
-    bool was_empty;                         /* according to a recent entry */
-    int64_t started_ms, store_ms, spent_us; /* the start on both clocks, and the time used */
+    bool is_counting;             /* more pages of jobs remain to be counted */
+    bool was_empty;               /* the log has a recent sample of 0 */
+    int64_t started_ms, store_ms; /* the start, on the monotonic clock and on the store's */
+    int64_t spent_us;             /* the time spent counting so far */
 } backlog_sample;
 
 struct jobq__queue_activity {
     jobq_slice name;
     jobq__history_buffer history;
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
-     * with their weight and counters reset, so that the limit applies to the whole period. */
+     * with their weight and counters reset, so that JOBQ_NAMES_PER_QUEUE applies per period. */
     name_entries *names;
     size_t name_count;
+    /* Owns the job names, which are the labels of their entries. */
     jobq__arena labels;
-    /* The weight of each kind that may still be written before the queue is trimmed again. */
-    int64_t until_trim[JOBQ_ARRAY_LENGTH(kept_weight)];
-    int64_t attempts_before_trim;
+    /* By kind: how many entries may still be written before the queue is trimmed again. */
+    int64_t entries_until_trim[JOBQ_ARRAY_LENGTH(max_entries)];
+    int64_t attempts_until_first_trim; /* see PROMPTLY_TRIMMED_QUEUES */
     backlog_sample sample;
-    int64_t sample_at_ms; /* monotonic; 0 if the backlog is not sampled */
+    int64_t sample_due_ms; /* monotonic; 0 if the backlog is not sampled */
 };
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
-/* Returns the encoded header for a summary. The context is the application's data, so it must not
- * outlive the job. Only the entries are kept that are needed to find the summary when a person's
- * data is erased (job/origin.h). */
+/* Returns the encoded header for a summary, or a NULL slice if it is too large or memory runs out.
+ * `bytes` is the encoding of `header`. The job's context (a map of strings such as trace ids) is
+ * the application's data and must not outlive the job. Only those keys are kept by which the
+ * summary is found when a person's data is erased (job/origin.h). */
 static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
                                 jobq_slice bytes)
 {
@@ -99,11 +106,12 @@ static jobq_slice strip_context(jobq__activity *activity, const jobq__header *he
             return jobq__slice(NULL, 0);
         bytes = jobq__slice(activity->header.p, activity->header.n);
     }
-    return bytes.n <= HEADER_MAX ? bytes : jobq__slice(NULL, 0);
+    return bytes.n <= HEADER_MAX_BYTES ? bytes : jobq__slice(NULL, 0);
 }
 
-/* A summary keeps all arguments or none. Otherwise it could keep a person's name, but not the id by
- * which an erasure would find it. */
+/* Returns the job's encoded arguments for its summary, or a NULL slice unless all of them fit. A
+ * partial copy could have a person's name, but not the id by which a request to erase that person's
+ * data would find it. */
 static jobq_slice copy_arguments(jobq__activity *activity, const jobq__header *header,
                                  jobq_slice body)
 {
@@ -115,7 +123,7 @@ static jobq_slice copy_arguments(jobq__activity *activity, const jobq__header *h
     return jobq__slice(map->p, map->n);
 }
 
-/* The summary is valid until the next call. */
+/* Returns what the history keeps of a completed job. It is valid until the next call. */
 static jobq__ended_attempt summarize(jobq__activity *activity, const jobq__ended_attempt *attempt)
 {
     static const jobq__header no_options = {.format = JOBQ_FORMAT_MSGPACK};
@@ -171,7 +179,7 @@ static bool binary_search(const void *array, size_t count,
 }
 
 /* Returns NULL if out of memory. */
-static jobq__queue_activity *find_queue(jobq__activity *activity, jobq_slice name)
+static jobq__queue_activity *find_or_add_queue(jobq__activity *activity, jobq_slice name)
 {
     const size_t size = sizeof(jobq__queue_activity *);
     jobq__queue_activity **queues, *queue;
@@ -190,7 +198,7 @@ static jobq__queue_activity *find_queue(jobq__activity *activity, jobq_slice nam
     queue->name = jobq__slice(memcpy(queue + 1, name.p, name.n), name.n);
     queues[i] = queue;
     if (activity->count > PROMPTLY_TRIMMED_QUEUES)
-        queue->attempts_before_trim = (int64_t)(jobq__rng_u64() % FIRST_TRIM_MAX_ATTEMPTS);
+        queue->attempts_until_first_trim = (int64_t)(jobq__rng_u64() % FIRST_TRIM_MAX_ATTEMPTS);
     return queue;
 }
 
@@ -203,7 +211,7 @@ static void reset_name(name_entries *entries, jobq_slice queue, jobq_slice name)
 
 /* Finds or adds the entries of a job name. The names beyond JOBQ_NAMES_PER_QUEUE are counted
  * together under "". Returns NULL if out of memory. */
-static name_entries *find_name(jobq__queue_activity *queue, jobq_slice name)
+static name_entries *find_or_add_name(jobq__queue_activity *queue, jobq_slice name)
 {
     name_entries *names;
     size_t i;
@@ -225,7 +233,7 @@ static name_entries *find_name(jobq__queue_activity *queue, jobq_slice name)
     return &names[i];
 }
 
-static void note_failure(name_entries *name, const jobq__ended_attempt *attempt)
+static void count_failure(name_entries *name, const jobq__ended_attempt *attempt)
 {
     const jobq_slice id = attempt->id, error = attempt->error_class;
     const size_t n = jobq__str_one_line(name->failure, JOBQ_ID_SIZE, id.p, id.n) + 1;
@@ -236,10 +244,12 @@ static void note_failure(name_entries *name, const jobq__ended_attempt *attempt)
     name->attempts.sums[JOBQ__SUM_FAILED]++;
 }
 
-static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
-                       bool is_done, bool is_failure)
+/* Adds an attempt to the counters of its job name. An entry's `peak` is a maximum: of the run time
+ * in `attempts`, and of the memory in `usage`. */
+static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
+                          bool is_done, bool is_failure)
 {
-    name_entries *entries = find_name(queue, attempt->name);
+    name_entries *entries = find_or_add_name(queue, attempt->name);
     jobq_activity *entry = entries ? &entries->attempts : NULL;
 
     if (!entry)
@@ -249,7 +259,7 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
     entry->weight = 1;
     entry->sums[JOBQ__SUM_DONE] += is_done;
     if (is_failure)
-        note_failure(entries, attempt);
+        count_failure(entries, attempt);
 
     if (attempt->run_us < 0) /* the handler never started */
         return;
@@ -271,13 +281,13 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
                         bool is_failure)
 {
-    jobq__queue_activity *queue = find_queue(activity, attempt->queue);
+    jobq__queue_activity *queue = find_or_add_queue(activity, attempt->queue);
 
     if (!queue)
         return;
     activity->now_ms = attempt->ended_at_ms;
-    queue->attempts_before_trim--;
-    count_name(queue, attempt, is_done, is_failure);
+    queue->attempts_until_first_trim--;
+    count_attempt(queue, attempt, is_done, is_failure);
     if (is_done) {
         const jobq__ended_attempt summary = summarize(activity, attempt);
 
@@ -287,6 +297,8 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
 
 /* ---- flushing -------------------------------------------------------------------------------- */
 
+/* Appends an entry for the name's latest failure. Its `peak` is the time, because the store keeps
+ * the greatest peak that any worker writes. */
 static void collect_failure(const name_entries *name, jobq__buf *out)
 {
     jobq_activity entry = name->attempts;
@@ -310,12 +322,12 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
             jobq__buf_add(out, &name->usage, sizeof(jobq_activity));
         if (name->attempts.sums[JOBQ__SUM_FAILED] > 0)
             collect_failure(name, out);
-        queue->until_trim[JOBQ__ACTIVITY_NAME] -= name->attempts.weight;
-        queue->until_trim[JOBQ__ACTIVITY_USAGE] -= name->usage.weight;
+        queue->entries_until_trim[JOBQ__ACTIVITY_NAME] -= name->attempts.weight;
+        queue->entries_until_trim[JOBQ__ACTIVITY_USAGE] -= name->usage.weight;
     }
 }
 
-/* Deletes some expired entries of any queue. */
+/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. */
 static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
     jobq_activity_range range = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
@@ -327,21 +339,22 @@ static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
     return jobq__store_trim_activity(store, &range);
 }
 
-/* Trimming the names reads all of a queue's entries, so it is done after the first write of a
- * process, and then whenever that has added another tenth of what is kept. */
+/* Deletes the queue's oldest summaries and per-name entries if they exceed their limits. Trimming
+ * the latter reads all of them. A process therefore does it after its first write, and then only
+ * when it has written another tenth of the limit. */
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
 {
     int rc = jobq__history_trim(&queue->history, store, queue->name, now_ms);
 
-    for (size_t kind = 0; kind < JOBQ_ARRAY_LENGTH(kept_weight) && rc == 0; kind++) {
+    for (size_t kind = 0; kind < JOBQ_ARRAY_LENGTH(max_entries) && rc == 0; kind++) {
         const jobq_activity_range kept = {.kind = (uint8_t)kind,
                                           .queue = queue->name,
                                           .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS,
-                                          .weight = kept_weight[kind]};
+                                          .weight = max_entries[kind]};
 
-        if (queue->until_trim[kind] >= 0)
+        if (queue->entries_until_trim[kind] >= 0)
             continue;
-        queue->until_trim[kind] = kept_weight[kind] / 10;
+        queue->entries_until_trim[kind] = max_entries[kind] / 10;
         rc = jobq__store_trim_activity(store, &kept);
     }
     return rc;
@@ -367,7 +380,7 @@ static void reset_queues(jobq__activity *activity)
     for (size_t i = 0; i < activity->count; i++) {
         jobq__queue_activity *queue = activity->queues[i];
 
-        if (is_new_period && queue->name_count == 0 && queue->sample_at_ms < unused_before_ms) {
+        if (is_new_period && queue->name_count == 0 && queue->sample_due_ms < unused_before_ms) {
             free_queue(queue);
             continue;
         }
@@ -394,9 +407,10 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
         collect_entries(activity->queues[i], &entries);
     rc = jobq__activity_write(store, &entries);
     for (size_t i = 0; i < activity->count && rc == 0; i++)
-        if (activity->queues[i]->attempts_before_trim <= 0)
+        if (activity->queues[i]->attempts_until_first_trim <= 0)
             rc = trim_queue(activity->queues[i], store, activity->now_ms);
-    /* record_backlog does this too, but not in a process that ends within seconds. */
+    /* Delete expired entries at the first flush of each period. Backlog sampling does so too, but a
+     * process that ends within seconds takes no sample. */
     if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < sizeof(expiring_kinds) && rc == 0; i++)
             rc = delete_expired(store, expiring_kinds[i], activity->now_ms);
@@ -417,7 +431,8 @@ void jobq__activity_free(jobq__activity *activity)
 
 /* ---- backlog --------------------------------------------------------------------------------- */
 
-/* Of a queue's workers, only the first in each minute counts the jobs. */
+/* Starts a new sample. Sets is_counting, unless the store fails or another worker has already
+ * stored this minute's backlog. In the latter case, the sample takes that worker's total. */
 static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice queue,
                          int64_t mono_ms)
 {
@@ -439,9 +454,11 @@ static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice 
     jobq__batch_free(&batch);
 }
 
-/* An empty queue is cheap to count again, so it is recorded only as often as readers need. This
- * also deletes expired entries, including those of queues without a worker. */
-static void record_backlog(jobq__store *store, const jobq__queue_activity *queue, int64_t mono_ms)
+/* Stores a finished sample, and then deletes expired entries of all queues, including those without
+ * a worker. Does nothing if the queue is still empty, because readers assume that a sample holds
+ * for JOBQ__BACKLOG_GAP_MINUTES. */
+static void write_sample_and_expire(jobq__store *store, const jobq__queue_activity *queue,
+                                    int64_t mono_ms)
 {
     const backlog_sample *sample = &queue->sample;
     const int64_t store_ms = sample->store_ms + (mono_ms - sample->started_ms);
@@ -461,11 +478,11 @@ static void record_backlog(jobq__store *store, const jobq__queue_activity *queue
         rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
 }
 
-/* Counts the next page of jobs. A caller that is overdue, such as a worker between two long jobs,
- * has saved up time and may count several pages. */
+/* Counts the next page of jobs, and stores the sample after the last page. If this call is late, as
+ * in a worker that was busy with a long job, it counts further pages for 1/200 of the delay. */
 static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int64_t mono_ms)
 {
-    const int64_t late_ms = mono_ms > queue->sample.started_ms ? mono_ms - queue->sample_at_ms : 0;
+    const int64_t late_ms = mono_ms > queue->sample.started_ms ? mono_ms - queue->sample_due_ms : 0;
     const int64_t end_ms = jobq__clock_mono_ms() + late_ms / SAMPLE_BUDGET_DIVISOR;
     int rc;
 
@@ -474,9 +491,11 @@ static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int
     while (rc > 0 && jobq__clock_mono_ms() < end_ms);
     queue->sample.is_counting = rc > 0;
     if (rc == 0)
-        record_backlog(store, queue, mono_ms);
+        write_sample_and_expire(store, queue, mono_ms);
 }
 
+/* Returns when to count the next page, or when to begin the next sample if this one is finished.
+ * The latest call began at `mono_ms` and took `step_us`. */
 static int64_t next_sample_ms(const backlog_sample *sample, int64_t mono_ms, int64_t step_us)
 {
     const int64_t pause_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
@@ -489,16 +508,16 @@ static int64_t next_sample_ms(const backlog_sample *sample, int64_t mono_ms, int
 int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *store,
                                       jobq_slice queue, int64_t mono_ms)
 {
-    jobq__queue_activity *state = find_queue(activity, queue);
+    jobq__queue_activity *state = find_or_add_queue(activity, queue);
     struct jobq_error saved;
     int64_t start_us, step_us;
 
     if (!state)
         return mono_ms + MINUTE_MS;
-    if (state->sample_at_ms == 0)
-        state->sample_at_ms = mono_ms + FIRST_SAMPLE_MS;
-    if (mono_ms < state->sample_at_ms)
-        return state->sample_at_ms;
+    if (state->sample_due_ms == 0)
+        state->sample_due_ms = mono_ms + FIRST_SAMPLE_MS;
+    if (mono_ms < state->sample_due_ms)
+        return state->sample_due_ms;
 
     start_us = jobq__clock_mono_us();
     jobq__error_save(&saved);
@@ -511,8 +530,8 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
     step_us = jobq__clock_mono_us() - start_us;
     activity->sample_steps++;
     state->sample.spent_us += step_us;
-    state->sample_at_ms = next_sample_ms(&state->sample, mono_ms, step_us);
-    return state->sample_at_ms;
+    state->sample_due_ms = next_sample_ms(&state->sample, mono_ms, step_us);
+    return state->sample_due_ms;
 }
 
 bool jobq__activity_has_backlog(const jobq__activity *activity, jobq_slice queue)

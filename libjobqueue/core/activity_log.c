@@ -32,10 +32,11 @@ void jobq__activity_sort(jobq_activity *entries, size_t count)
         qsort(entries, count, sizeof(*entries), compare_entries);
 }
 
-/* Combines equal neighbours as the store would. Returns the new count. */
+/* Merges the entries of a sorted array that have the same key, as the store would: it adds their
+ * counters and keeps the greatest peak. Returns the new count. */
 static size_t merge_entries(jobq_activity *entries, size_t count)
 {
-    size_t kept = count > 0;
+    size_t kept = count > 0 ? 1 : 0;
 
     for (size_t i = 1; i < count; i++) {
         jobq_activity *last = &entries[kept - 1];

@@ -16,13 +16,14 @@
 
 const char *jobq__local_user(char out[JOBQ__AUTHOR_SIZE])
 {
-    char host[256] = "", strings[4096];
+    char host[256] = "", passwd_buffer[4096];
     struct passwd entry, *found = NULL;
     const char *user = getenv("SUDO_USER");
 
     if (gethostname(host, sizeof(host) - 1) != 0)
         strcpy(host, "localhost");
-    if (!user && getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &found) == 0 && found)
+    if (!user && getpwuid_r(geteuid(), &entry, passwd_buffer, sizeof(passwd_buffer), &found) == 0 &&
+        found)
         user = found->pw_name;
     if (user)
         jobq__format(out, JOBQ__AUTHOR_SIZE, "%s@%s", user, host);
@@ -34,15 +35,15 @@ const char *jobq__local_user(char out[JOBQ__AUTHOR_SIZE])
 int jobq__attribution_check(jobq_attribution attribution)
 {
     const char *note = attribution.note;
-    char start[64];
+    char excerpt[64];
 
     if (!note || jobq__check_label(note, strlen(note)) == 0)
         return 0;
-    jobq__str_one_line(start, sizeof(start), note, strlen(note));
+    jobq__str_one_line(excerpt, sizeof(excerpt), note, strlen(note));
     return jobq__error_invalid(
         "note",
         "note must be 1 to 255 bytes of UTF-8 without control characters, got %zu bytes: \"%s\"",
-        strlen(note), start);
+        strlen(note), excerpt);
 }
 
 void jobq__attribution_encode(jobq__buf *out, jobq_attribution attribution, int64_t now_ms)

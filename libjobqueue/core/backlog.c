@@ -3,16 +3,20 @@
  * Counts a queue's backlog (its waiting and reserved jobs) for the statistics in activity.c.
  *
  * One count of a large SQL table would keep the worker from dispatching jobs, so each call counts
- * at most one full page. The driver divides the backlog into parts (JOBQ_BACKLOG_*), which are
- * counted in turn. A page continues after the sort key of the previous page's last job, which
- * consists of `lane`, `rank`, `time` and `seq`. A driver without count_backlog reports its totals
- * in one call.
+ * at most one full page. The backlog has four parts (JOBQ_BACKLOG_*), which are counted in turn:
+ * ready, delayed, blocked and other jobs. A driver without count_backlog reports its totals in one
+ * call.
+ *
+ * Pages use keyset pagination. The fields `lane`, `rank`, `time` and `seq` together are the
+ * position after which a page starts. Only the driver interprets them; this file passes them back
+ * unchanged. The values -1 and an empty `lane` select the first page.
  */
 #include "core/backlog.h"
 
 #include <string.h>
 
-/* Returns 1 if the current part may have more jobs, 0 if it is complete, or an error code. */
+/* Adds the next page to the total and saves the position after it. Returns 1 if the current part
+ * may have more jobs, 0 if it is complete, or an error code. */
 static int count_page(jobq__backlog_count *count, jobq__store *store, jobq_slice queue)
 {
     jobq_batch batch = {0};
@@ -27,6 +31,7 @@ static int count_page(jobq__backlog_count *count, jobq__store *store, jobq_slice
     const int rc = jobq__store_count_backlog(store, &page);
 
     count->total += page.count;
+    /* Only a full page has a successor. JOBQ_BACKLOG_OTHER is always a single page. */
     count->has_position = rc == 0 && page.part != JOBQ_BACKLOG_OTHER && page.count == page.limit &&
                           page.lane.n <= sizeof(count->lane);
     count->rank = page.rank;

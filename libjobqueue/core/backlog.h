@@ -12,9 +12,9 @@ enum { JOBQ__BACKLOG_PAGE_JOBS = 2000 };
 
 typedef struct {
     int64_t total;
-    int part; /* JOBQ_BACKLOG_* */
-    /* The sort key of the last counted job, after which the next page begins. jobq_backlog_page in
-     * driver/interface.h describes the fields. */
+    int part; /* which jobs are being counted: JOBQ_BACKLOG_READY, _DELAYED and so on */
+    /* Whether the fields below are set. They are the sort key of the last counted job, after which
+     * the next page begins. Only the driver interprets them. */
     bool has_position;
     int64_t rank, time, seq;
     char lane[256];

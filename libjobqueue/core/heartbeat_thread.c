@@ -32,12 +32,12 @@ typedef struct {
 } renewal_thread;
 
 struct jobq__heartbeat_list {
-    int64_t fork_generation;
-    atomic_int references; /* the queue handle and each heartbeat */
-    pthread_mutex_t lock;  /* guards the fields below, and the changing ones of each heartbeat */
+    int64_t fork_generation; /* of the process that created the list; a fork changes it */
+    atomic_int references;   /* the queue handle and each heartbeat */
+    pthread_mutex_t lock;    /* guards the fields below, and the changing ones of each heartbeat */
     pthread_cond_t changed;
     jobq__heartbeat *first;
-    renewal_thread *thread; /* NULL if the list is empty */
+    renewal_thread *thread; /* NULL if the list is empty; clearing it stops the thread */
 };
 
 struct jobq__heartbeat {
@@ -75,6 +75,8 @@ static jobq__heartbeat *find_next_due(const jobq__heartbeat_list *list)
     return earliest;
 }
 
+/* Renews one lease and schedules the next renewal, sooner after an error. The caller holds the
+ * list's lock, which is released during the store call. */
 static void renew(const renewal_thread *thread, jobq__heartbeat *heartbeat)
 {
     jobq__heartbeat_list *list = thread->list;
@@ -144,17 +146,18 @@ static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
-/* An inherited list belongs to the parent: its thread is gone, and its lock may be held. */
-static bool is_own(const jobq__heartbeat_list *list)
+/* False for NULL, and for a list that was inherited through fork(). Such a list must be neither
+ * used nor freed: its thread does not exist in the child, and its lock may be held. */
+static bool belongs_to_this_process(const jobq__heartbeat_list *list)
 {
     return list && list->fork_generation == jobq__fork_generation();
 }
 
-static jobq__heartbeat_list *list_of(jobq_queue *queue)
+static jobq__heartbeat_list *get_or_create_list(jobq_queue *queue)
 {
     jobq__heartbeat_list *list = queue->heartbeats;
 
-    if (is_own(list))
+    if (belongs_to_this_process(list))
         return list;
     queue->heartbeats = list = jobq__zalloc(sizeof(*list));
     if (list) {
@@ -168,7 +171,7 @@ static jobq__heartbeat_list *list_of(jobq_queue *queue)
 
 void jobq__heartbeat_list_release(jobq__heartbeat_list *list)
 {
-    if (!is_own(list) || atomic_fetch_sub(&list->references, 1) > 1)
+    if (!belongs_to_this_process(list) || atomic_fetch_sub(&list->references, 1) > 1)
         return;
     pthread_cond_destroy(&list->changed);
     pthread_mutex_destroy(&list->lock);
@@ -182,9 +185,10 @@ int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_lease_to
     jobq__heartbeat *heartbeat;
     int rc;
 
+    /* No other process can take over the jobs of an in-memory store. */
     if (!(jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED))
         return 0;
-    list = list_of(queue);
+    list = get_or_create_list(queue);
     heartbeat = list ? jobq__zalloc(sizeof(*heartbeat)) : NULL;
     if (!heartbeat)
         return jobq__error_nomem();
@@ -216,10 +220,10 @@ bool jobq__heartbeat_lost_lease(const jobq__heartbeat *heartbeat)
 void jobq__heartbeat_stop(jobq__heartbeat *heartbeat)
 {
     jobq__heartbeat_list *list = heartbeat ? heartbeat->list : NULL;
-    renewal_thread *unused = NULL;
+    renewal_thread *stopped_thread = NULL;
     jobq__heartbeat **link;
 
-    if (!is_own(list))
+    if (!belongs_to_this_process(list))
         return;
     pthread_mutex_lock(&list->lock);
     for (link = &list->first; *link != heartbeat;)
@@ -228,14 +232,14 @@ void jobq__heartbeat_stop(jobq__heartbeat *heartbeat)
     while (heartbeat->renewing)
         pthread_cond_wait(&list->changed, &list->lock);
     if (!list->first) {
-        unused = list->thread;
+        stopped_thread = list->thread;
         list->thread = NULL;
         pthread_cond_broadcast(&list->changed);
     }
     pthread_mutex_unlock(&list->lock);
-    if (unused)
-        pthread_join(unused->id, NULL);
-    jobq__free(unused);
+    if (stopped_thread)
+        pthread_join(stopped_thread->id, NULL);
+    jobq__free(stopped_thread);
     jobq__free(heartbeat);
     jobq__heartbeat_list_release(list);
 }

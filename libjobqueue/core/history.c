@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores summaries of completed jobs, so that they can be listed after the jobs have been deleted.
- * It uses two kinds of entries in the activity log (activity_log.h explains their fields):
+ * It uses two kinds of entries in the activity log, the store's table of time series:
  *
  *  - A chunk holds the summaries that one process has collected within a second.
  *  - A totals entry counts the jobs and bytes that were added to and removed from the chunks of
@@ -10,6 +10,10 @@
  * When the totals exceed the option `history_size`, a worker evicts the oldest chunks. Adding up
  * the chunks instead would be slow, because a quiet queue has one per job. If a process dies
  * between changing a chunk and its totals, they are inexact until that day expires.
+ *
+ * An entry is identified by its kind, queue, time and `label`. Writing an existing entry adds to
+ * its `sums`, keeps the greater `peak` and replaces its `data`. A read or eviction takes entries
+ * until their `weight` adds up to the requested amount.
  */
 #include "core/history.h"
 
@@ -28,24 +32,27 @@ enum {
     MEGABYTE = 1 << 20,
     CHUNK_BYTES = 15000, /* with the summary that exceeds this, a chunk usually fits into 16 KiB */
     CHUNK_SPAN_MS = 1000,
-    /* What a chunk counts besides its data, for its row and indexes. It is also the unit of a
-     * chunk's weight. */
+    /* The estimated overhead of a chunk's row and indexes. A chunk's weight is its size in these
+     * units. */
     ROW_BYTES = 128,
-    LABEL_BYTES = 7,
+    LABEL_BYTES = 7, /* a chunk's label is a random big-endian number, its key */
     SHORT_PAGE_BYTES = 32 << 10,
     PAGE_BYTES = 256 << 10,
-    /* The size is checked and reduced in steps of one part in this many. Workers that trim at the
-     * same moment thus evict little more than one would. */
+    /* A worker checks the size after writing about 1/64 of `history_size`, and evicts about that
+     * much at a time. Workers that trim at the same moment thus evict little more than one
+     * would. */
     TRIM_STEPS = 64,
-    TOTALS_MAX = 200000 /* limits the memory of one call */
+    TOTALS_MAX = 200000 /* the most totals entries that one call reads */
 };
-/* The sums of a chunk and of the totals. A chunk keeps its bytes when a summary is deleted. */
+/* Indexes into the `sums` of both kinds of entries. Deleting a single summary counts only in
+ * REMOVED_JOBS; its bytes count as used until the chunk is evicted. */
 enum { JOBS, BYTES, REMOVED_JOBS, REMOVED_BYTES };
 
 typedef struct jobq__chunk {
     struct jobq__chunk *next;
     jobq__buf data;
-    int64_t count, first_at_ms, at_ms;
+    int64_t count;              /* of jobs */
+    int64_t first_at_ms, at_ms; /* when the first and the last one finished */
     unsigned char label[LABEL_BYTES];
 } buffered_chunk;
 
@@ -93,14 +100,14 @@ static int64_t read_varint(jobq__decoder *in)
 /* Writes the numbers, and then each string after its length. Returns false if out of memory. */
 static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
 {
-    enum { NUMBER_MAX = 10 };
+    enum { VARINT_MAX_BYTES = 10 };
     const int64_t *const numbers[] = SUMMARY_NUMBERS(attempt);
     const jobq_slice *const strings[] = SUMMARY_STRINGS(attempt);
-    size_t size = JOBQ_ARRAY_LENGTH(numbers) * NUMBER_MAX;
+    size_t size = JOBQ_ARRAY_LENGTH(numbers) * VARINT_MAX_BYTES;
     char *end;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
-        size += NUMBER_MAX + strings[i]->n;
+        size += VARINT_MAX_BYTES + strings[i]->n;
     if (!jobq__buf_reserve(out, size))
         return false;
     end = out->p + out->n;
@@ -146,10 +153,15 @@ int64_t jobq__history_start_ms(int64_t now_ms)
     return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Returns empty totals for the day of `at_ms`. The data is the writer's `history_size`. The peak,
- * of which the store keeps the maximum, tells where the day's history begins. Until a job is
- * evicted, it is the duration from the first job to the end of the day, so that the earliest job
- * wins. Afterwards it is the timestamp of the last evicted job, which exceeds any such duration. */
+/* Returns an empty totals entry for the day of `at_ms`. Its data is `max_text`, the writer's
+ * `history_size` in decimal.
+ *
+ * Callers set `peak` to tell readers where the day's history begins. The store can only keep a
+ * maximum, so the value has two forms:
+ *
+ *  - Up to DAY_MS: the time from a job to the end of the day. The earliest job has the greatest.
+ *  - Above DAY_MS: the timestamp of an evicted job. The latest eviction has the greatest, and
+ *    overrides the first form. */
 static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_text)
 {
     return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,
@@ -175,7 +187,7 @@ static jobq_activity *copy_entries(const jobq_activity_range *range, size_t *cou
     return array;
 }
 
-/* Damaged values must not overflow. */
+/* Adds `added - removed` to *sum. The bounds only keep corrupt entries from causing an overflow. */
 static void add_difference(int64_t *sum, int64_t added, int64_t removed)
 {
     if (llabs(*sum) < INT64_MAX / 4)
@@ -183,7 +195,7 @@ static void add_difference(int64_t *sum, int64_t added, int64_t removed)
 }
 
 /* Adds the totals of one queue, which are sorted by time. */
-static void add_queue(jobq_history *sum, const jobq_activity *days, size_t count)
+static void add_queue_totals(jobq_history *sum, const jobq_activity *days, size_t count)
 {
     int64_t jobs = 0, oldest_at_ms = 0, max_mb = 0;
 
@@ -192,6 +204,7 @@ static void add_queue(jobq_history *sum, const jobq_activity *days, size_t count
 
         add_difference(&jobs, day->sums[JOBS], day->sums[REMOVED_JOBS]);
         add_difference(&sum->bytes, day->sums[BYTES], day->sums[REMOVED_BYTES]);
+        /* A labelled entry only counts deleted summaries (see replace_chunk). */
         if (day->label.n > 0 || !jobq__str_int(day->data.p, day->data.n, &max_mb))
             continue;
         if (has_evictions)
@@ -205,7 +218,7 @@ static void add_queue(jobq_history *sum, const jobq_activity *days, size_t count
         }
     }
     sum->queues++;
-    sum->max_bytes += (max_mb & UINT16_MAX) * MEGABYTE;
+    sum->max_bytes += (max_mb & UINT16_MAX) * MEGABYTE; /* the mask bounds a corrupt value */
     if (jobs <= 0)
         return;
     add_difference(&sum->jobs, jobs, 0);
@@ -229,9 +242,10 @@ int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, 
     if (rc == 0 && !(days = copy_entries(&range, &count)))
         rc = jobq__error_nomem();
     jobq__activity_sort(days, count);
+    /* After sorting, days[first] to days[end - 1] are the entries of one queue. */
     for (size_t first = 0, end = 1; end <= count; end++)
         if (end == count || !jobq__slice_equal(days[end].queue, days[first].queue)) {
-            add_queue(out, days + first, end - first);
+            add_queue_totals(out, days + first, end - first);
             first = end;
         }
     jobq__batch_free(&batch);
@@ -240,7 +254,7 @@ int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, 
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static int64_t size_of(const buffered_chunk *chunk)
+static int64_t chunk_size(const buffered_chunk *chunk)
 {
     return (int64_t)chunk->data.n + ROW_BYTES;
 }
@@ -250,13 +264,14 @@ static void drop_oldest(jobq__history_buffer *buffer)
     buffered_chunk *chunk = buffer->oldest;
 
     buffer->oldest = chunk->next;
-    buffer->bytes -= size_of(chunk);
+    buffer->bytes -= chunk_size(chunk);
     buffer->dropped_at_ms = chunk->at_ms;
     jobq__buf_free(&chunk->data);
     jobq__free(chunk);
 }
 
-/* Returns NULL if out of memory. */
+/* Starts a new chunk, and drops the oldest ones if the buffer alone exceeds `history_size`. Returns
+ * NULL if out of memory. */
 static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
 {
     buffered_chunk *chunk = jobq__zalloc(sizeof(*chunk));
@@ -265,9 +280,10 @@ static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
         return NULL;
     chunk->first_at_ms = at_ms;
     if (buffer->newest) {
-        if (buffer->newest->data.n >= CHUNK_BYTES) /* a burst need not grow each chunk in steps */
+        /* If the last chunk filled up, this one probably will too, so allocate it at once. */
+        if (buffer->newest->data.n >= CHUNK_BYTES)
             jobq__buf_reserve(&chunk->data, CHUNK_BYTES);
-        buffer->bytes += size_of(buffer->newest);
+        buffer->bytes += chunk_size(buffer->newest);
         buffer->newest->next = chunk;
     } else {
         buffer->oldest = chunk;
@@ -290,18 +306,20 @@ void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *
         buffer->dropped_at_ms = at_ms;
         return;
     }
-    chunk->count += write_summary(&chunk->data, summary);
+    if (write_summary(&chunk->data, summary))
+        chunk->count++;
     chunk->at_ms = at_ms;
 }
 
+/* Appends two entries to `out`: the chunk, and its contribution to the day's totals. */
 static void collect_chunk(const buffered_chunk *chunk, jobq_activity totals, jobq__buf *out)
 {
     const jobq_activity entry = {.kind = JOBQ__ACTIVITY_RECENT,
                                  .queue = totals.queue,
                                  .label = {chunk->label, LABEL_BYTES},
                                  .at_ms = chunk->at_ms,
-                                 .weight = size_of(chunk) / ROW_BYTES,
-                                 .sums = {[JOBS] = chunk->count, [BYTES] = size_of(chunk)},
+                                 .weight = chunk_size(chunk) / ROW_BYTES,
+                                 .sums = {[JOBS] = chunk->count, [BYTES] = chunk_size(chunk)},
                                  .data = {chunk->data.p, chunk->data.n}};
     const int64_t offset_ms = chunk->first_at_ms - totals.at_ms;
 
@@ -317,7 +335,8 @@ void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq_
 
     if (!buffer->oldest && !buffer->dropped_at_ms)
         return;
-    /* The keys differ between workers, and order the chunks that end at the same time. */
+    /* A random key keeps workers from overwriting each other's chunks of the same millisecond.
+     * Incrementing it keeps this worker's chunks in order. */
     key = jobq__rng_u64();
     jobq__format(buffer->max_text, sizeof(buffer->max_text), "%d", (int)buffer->max_mb);
     for (buffered_chunk *chunk = buffer->oldest; chunk; chunk = chunk->next, key++) {
@@ -325,8 +344,9 @@ void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq_
             chunk->label[i] = (unsigned char)(key >> 8 * (LABEL_BYTES - 1 - i));
         if (chunk->count > 0)
             collect_chunk(chunk, totals_entry(queue, chunk->at_ms, buffer->max_text), out);
-        buffer->until_trim -= size_of(chunk);
+        buffer->until_trim -= chunk_size(chunk);
     }
+    /* Jobs that did not fit into the buffer are reported as evicted. */
     if (buffer->dropped_at_ms) {
         jobq_activity totals = totals_entry(queue, buffer->dropped_at_ms, buffer->max_text);
 
@@ -344,7 +364,8 @@ void jobq__history_clear(jobq__history_buffer *buffer)
     buffer->bytes = buffer->dropped_at_ms = 0;
 }
 
-/* Evicts about `bytes` of the oldest chunks. Returns 1, 0 if there are none, or an error code. */
+/* Deletes about `bytes` of the oldest chunks, and subtracts them from the totals. Returns 1 if it
+ * deleted any, 0 if there are none, or an error code. */
 static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
                  int64_t bytes)
 {
@@ -361,6 +382,7 @@ static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_sl
         jobq_activity totals = totals_entry(queue, chunk->at_ms, buffer->max_text);
         const int64_t jobs = chunk->sums[JOBS] - chunk->sums[REMOVED_JOBS];
 
+        /* The masks bound corrupt values. */
         totals.sums[REMOVED_JOBS] = jobs > 0 ? jobs & INT32_MAX : 0;
         totals.sums[REMOVED_BYTES] = chunk->sums[BYTES] & INT32_MAX;
         totals.peak = chunk->at_ms;
@@ -378,7 +400,9 @@ int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_sl
     const int64_t step = buffer->max_mb * MEGABYTE / TRIM_STEPS + CHUNK_BYTES;
     int rc = 0;
 
-    /* After `history_size` was lowered, the rest is left to the next flush. */
+    /* Evict until the history fits. The number of passes is limited, because the excess can be huge
+     * after `history_size` was lowered. until_trim then stays negative, so the next call
+     * continues. */
     for (int i = 0; i < TRIM_STEPS && buffer->until_trim < 0; i++) {
         jobq_history size;
         int64_t excess;
@@ -387,7 +411,7 @@ int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_sl
         excess = size.bytes - buffer->max_mb * MEGABYTE;
         if (rc == 0 && excess > 0)
             rc = evict(buffer, store, queue, excess < step ? excess : step);
-        if (rc <= 0)
+        if (rc <= 0) /* nothing was evicted, which ends the loop */
             buffer->until_trim = step;
     }
     return rc < 0 ? rc : 0;
@@ -413,8 +437,9 @@ static int compare_newest_first(const void *left, const void *right)
     return (order > 0) - (order < 0);
 }
 
-/* The store may have further chunks of the page's last millisecond, so all of those are left to the
- * next page. */
+/* Reads the next chunks, up to a total of `weight`. A full page may end among chunks with the same
+ * time, and the next page can only start at a time. All chunks of the page's oldest millisecond are
+ * therefore left to the next page, which can leave this one empty. */
 static int read_page(jobq__history_reader *reader, int64_t weight)
 {
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -449,6 +474,7 @@ int jobq__history_read(jobq__history_reader *reader)
     int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / ROW_BYTES;
     int rc = 0;
 
+    /* If all chunks of a page have the same time, it comes back empty. Try a larger one then. */
     for (reader->count = 0; rc == 0 && reader->count == 0 && !reader->is_at_end; weight *= 2)
         rc = read_page(reader, weight);
     return rc;
@@ -456,6 +482,8 @@ int jobq__history_read(jobq__history_reader *reader)
 
 /* ---- deleting -------------------------------------------------------------------------------- */
 
+/* Overwrites a stored chunk with the summaries in `kept`, and adds `deleted` to REMOVED_JOBS in
+ * both the chunk and the day's totals. */
 static int replace_chunk(jobq__store *store, const jobq_activity *chunk, const jobq__buf *kept,
                          int64_t deleted)
 {

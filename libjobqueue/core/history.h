@@ -26,15 +26,16 @@ typedef struct {
     int64_t bytes;         /* of all chunks but the newest */
     int64_t max_mb;        /* the option `history_size` */
     char max_text[8];      /* the same in decimal */
-    int64_t dropped_at_ms; /* when the last job finished that did not fit, or 0 */
+    int64_t dropped_at_ms; /* the end time of the latest job that did not fit, or 0 */
     int64_t until_trim;    /* the bytes that may be written before the size is checked again */
 } jobq__history_buffer;    /* zero-initialise */
 
-/* Nothing is recorded if memory runs out. */
+/* Buffers the summary of a completed job. Nothing is recorded if memory runs out. */
 void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *summary);
 /* Appends the entries to write, which borrow the buffer's memory, to the array in `out`. */
 void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out);
-/* Call this after writing them. It evicts the queue's oldest chunks if that is due. */
+/* Evicts the queue's oldest stored chunks if they exceed `history_size`. Call it after writing the
+ * collected entries. It does nothing until `until_trim` is used up. */
 int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
                        int64_t now_ms);
 /* Frees the summaries. */
@@ -42,14 +43,15 @@ void jobq__history_clear(jobq__history_buffer *buffer);
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Reads the totals of `queue`, or of all queues if that is absent. */
+/* Reads the size and time span of the history of `queue`, or of all queues if queue.p is NULL. */
 int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, jobq_history *out);
 
-/* Reads chunks in pages, newest first. Free `memory` afterwards. */
+/* Reads chunks in pages, newest first. Set the first group of fields, zero the rest, and call
+ * jobq__history_read until is_at_end. Free `memory` afterwards. */
 typedef struct {
     jobq__store *store;
     jobq_slice queue;           /* absent: all queues */
-    int64_t from_ms, before_ms; /* as in jobq_activity_range; each page lowers the latter */
+    int64_t from_ms, before_ms; /* the time range, 0 = unbounded; each page lowers before_ms */
     bool is_short;              /* a page has about a hundred jobs instead of a thousand */
 
     jobq_activity *chunks; /* the current page, in descending order of time and jobq__chunk_key */
@@ -67,7 +69,7 @@ bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out);
 
 /* ---- deleting -------------------------------------------------------------------------------- */
 
-/* Returns 1 to delete the summary, 0 or an error code. */
+/* Returns 1 to delete the summary, 0 to keep it, or an error code. */
 typedef int (*jobq__summary_selector)(void *context, const jobq__ended_attempt *summary);
 /* Reads the next page and deletes the selected summaries. */
 int jobq__summaries_delete_page(jobq__history_reader *reader, jobq__summary_selector selects,

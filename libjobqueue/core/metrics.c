@@ -3,6 +3,9 @@
  * Buffers metrics in cells, one per queue and minute, until they are written to the store. Counting
  * a job normally takes one comparison and a few additions. Memory is allocated only for a new queue
  * or minute.
+ *
+ * The cells are stored in the activity log, the store's table of time series (activity_log.h). This
+ * file also drives activity.c, which adds the statistics per job name and the backlog samples.
  */
 #include "core/metrics.h"
 
@@ -19,7 +22,7 @@ enum {
     CELLS_INITIAL = 16,
     FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
     FLUSH_INTERVAL_MS = 1000,
-    SAMPLING_MAX_MS = 50
+    SAMPLING_MAX_MS = 50 /* after this long, the remaining backlogs wait for the next call */
 };
 
 /* ---- cells ----------------------------------------------------------------------------------- */
@@ -72,8 +75,8 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
 }
 
 /* Finds or adds a cell, trying index *last first. NULL means that the event is not counted. */
-static jobq_metrics *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
-                               int64_t at_ms)
+static jobq_metrics *find_or_add_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
+                                      int64_t at_ms)
 {
     const int64_t minute = at_ms / MINUTE_MS;
     jobq_metrics *cell;
@@ -96,9 +99,10 @@ static jobq_metrics *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms)
 {
-    jobq_metrics *cell = now_ms - enqueued_at_ms < JOBQ__ACTIVITY_RETENTION_MS
-                             ? find_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
-                             : NULL;
+    jobq_metrics *cell =
+        now_ms - enqueued_at_ms < JOBQ__ACTIVITY_RETENTION_MS
+            ? find_or_add_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
+            : NULL;
 
     if (cell)
         cell->counts[JOBQ_METRIC_PUSHED]++;
@@ -111,9 +115,9 @@ enum {
     IS_CRASH = 4,
     IS_RELEASE = 8,
     IS_TIMEOUT = 16,
-    IS_NAME_FAILURE = 32 /* counts only in the metrics per job name */
+    IS_FAILURE_PER_NAME_ONLY = 32 /* counts for the job's name, but not for its queue */
 };
-static const uint8_t kinds[JOBQ_OUTCOMES] = {
+static const uint8_t outcome_flags[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = IS_DONE,
     [JOBQ_OUTCOME_FAILED] = IS_FAILURE,
     [JOBQ_OUTCOME_EXITED] = IS_FAILURE,
@@ -136,25 +140,26 @@ static size_t histogram_bucket(int64_t duration_us)
     return i;
 }
 
-/* Returns the counters that an attempt increments. */
-static unsigned kind_of(const jobq__ended_attempt *attempt, jobq_outcome outcome,
-                        const jobq__disposition *disposition)
+/* Returns the IS_* flags of an attempt. `disposition` is the retry policy's decision. Some outcomes
+ * count as failures only if they come with an error. */
+static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcome outcome,
+                                 const jobq__disposition *disposition)
 {
     if (disposition->reason == JOBQ__REASON_CANCELLED)
         return 0;
     if (!attempt->has_error)
-        return kinds[outcome];
+        return outcome_flags[outcome];
     switch (outcome) {
-    case JOBQ_OUTCOME_DONE: /* the handler has moved the failed work elsewhere */
+    case JOBQ_OUTCOME_DONE: /* it failed, but the handler has passed the work on elsewhere */
         return IS_FAILURE;
-    case JOBQ_OUTCOME_SUSPENDED: /* the backoff of a failed step */
-        return disposition->awaits && disposition->delay_ms > 0 ? IS_NAME_FAILURE : 0;
+    case JOBQ_OUTCOME_SUSPENDED: /* with a delay, the job waits to retry a failed step */
+        return disposition->awaits && disposition->delay_ms > 0 ? IS_FAILURE_PER_NAME_ONLY : 0;
     case JOBQ_OUTCOME_UNDECODABLE:
     case JOBQ_OUTCOME_UNKNOWN_NAME:
     case JOBQ_OUTCOME_UNSUPPORTED_VERSION:
-        return disposition->op == JOBQ_OP_DEAD ? IS_NAME_FAILURE : 0;
+        return disposition->op == JOBQ_OP_DEAD ? IS_FAILURE_PER_NAME_ONLY : 0;
     default:
-        return kinds[outcome];
+        return outcome_flags[outcome];
     }
 }
 
@@ -162,26 +167,27 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
                                  jobq_outcome outcome, const jobq__disposition *disposition)
 {
     const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
-    const unsigned kind = kind_of(attempt, outcome, disposition);
+    const unsigned flags = classify_attempt(attempt, outcome, disposition);
     jobq_metrics *cell;
 
-    if (!kind && duration_us < 0)
+    if (!flags && duration_us < 0) /* a negative duration means that the handler never ran */
         return;
-    cell = find_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
+    cell =
+        find_or_add_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
     if (!cell)
         return;
-    jobq__activity_add(&buffer->activity, attempt, kind == IS_DONE,
-                       kind & (IS_FAILURE | IS_CRASH | IS_NAME_FAILURE));
-    cell->counts[JOBQ_METRIC_DONE] += kind == IS_DONE;
-    cell->counts[JOBQ_METRIC_FAILED] += (kind & IS_FAILURE) != 0;
-    cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;
-    cell->counts[JOBQ_METRIC_RELEASED] += kind == IS_RELEASE;
-    cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
+    jobq__activity_add(&buffer->activity, attempt, flags == IS_DONE,
+                       flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
+    cell->counts[JOBQ_METRIC_DONE] += flags == IS_DONE;
+    cell->counts[JOBQ_METRIC_FAILED] += (flags & IS_FAILURE) != 0;
+    cell->counts[JOBQ_METRIC_CRASHED] += flags == IS_CRASH;
+    cell->counts[JOBQ_METRIC_RELEASED] += flags == IS_RELEASE;
+    cell->counts[JOBQ_METRIC_TIMED_OUT] += (flags & IS_TIMEOUT) != 0;
     /* A retry is counted when it has run, because a framework may fail a scheduled retry without
      * running it (job/cause.c). */
     cell->counts[JOBQ_METRIC_RETRIED] +=
         attempt->counters.failures + attempt->counters.crashes > 0 &&
-        (kind & (IS_DONE | IS_FAILURE | IS_CRASH));
+        (flags & (IS_DONE | IS_FAILURE | IS_CRASH));
     if (duration_us < 0)
         return;
     cell->runs[histogram_bucket(duration_us)]++;
@@ -212,6 +218,8 @@ int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store 
         const int64_t due_ms =
             jobq__activity_sample_backlog(&buffer->activity, store, queues[i], now_ms);
 
+        /* sample_steps has grown if that call queried the store. Returning now_ms lets the caller
+         * do other work and then call again for the remaining queues. */
         if (buffer->activity.sample_steps > steps &&
             (one_step || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
             return now_ms;
@@ -239,7 +247,9 @@ bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
     return at_ms > 0 && mono_ms >= at_ms;
 }
 
-/* The four counters that almost every job changes come first, so that they share an entry. */
+/* Maps a counter's stored number to its field, or to NULL beyond the last one. The order is: total
+ * run time, total wait time, `counts`, and the two histograms. The four counters that almost every
+ * job changes come first, so that they share one entry of the log. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
 {
     enum { COUNTS = 2, RUNS = COUNTS + JOBQ_METRICS, WAITS = RUNS + JOBQ_RUN_BUCKETS };

@@ -6,6 +6,9 @@
  *
  * A request to pause or stop a worker is stored like the pause of a queue, under a name such as
  * ",stop,TARGET". No queue name contains a comma. The target is a host or a worker id.
+ *
+ * The end of a pause (`until_ms`) is a time on the store's clock, 0 for "until resumed", or
+ * JOBQ__NOT_PAUSED (-1). A pause without a queue name is global: it applies to all queues.
  */
 #include "core/pauses.h"
 
@@ -46,6 +49,8 @@ bool jobq__pause_is_for_workers(const jobq_pause *pause)
     return jobq__pause_target(pause, ",") != NULL;
 }
 
+/* Whether a request for `target` applies to the worker. A target that is a worker id also covers
+ * the other ids of the same process or supervised pool (its instance; see job/id.h). */
 bool jobq__target_covers(const char *target, const char *worker_id)
 {
     return jobq__id_has_host(worker_id, target) || jobq__id_is_same_instance(worker_id, target);
@@ -98,6 +103,8 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
     return jobq__count_if_failed(queue, rc);
 }
 
+/* Reloads the cache if it is outdated. `control_version` is negative if the caller does not know
+ * it. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
 {
     jobq__pause_cache *pauses = &queue->pauses;
@@ -123,6 +130,8 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
     if (control.pauses) {
         char id[JOBQ__WORKER_ID_SIZE];
 
+        /* Find out whether this process is paused. Any id that it generates matches the same
+         * targets. */
         jobq__id_new_worker(id);
         pauses->caller_until_ms = jobq__worker_requests_of(control.pauses, id).paused_until_ms;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The lifecycle, accessors and counters of a queue handle. Pushing and reserving are in client/,
- * and administration is in admin/.
+ * The lifecycle, accessors and counters of a queue handle. Pushing and reserving are in
+ * api/client/, and administration is in api/admin/.
  */
 #include "core/queue.h"
 
@@ -15,6 +15,7 @@
 #define ROW(constant, name) name,
 const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
 
+/* The counter that each outcome of an attempt increments, or -1 for none. */
 const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
     [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
@@ -25,7 +26,7 @@ const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
     [JOBQ_OUTCOME_THROTTLED] = JOBQ__COUNT_RELEASED,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_OUTCOME_STOPPED] = -1, /* the master counts drain timeouts */
+    [JOBQ_OUTCOME_STOPPED] = -1, /* the worker counts these itself, as drain_expired */
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
@@ -44,6 +45,8 @@ static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
         conf ? jobq__conf_copy(conf) : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     if (!queue->conf)
         return jobq__error_nomem();
+    /* Without a DSN, jobq_queue_select may choose another connection later. It needs the caller's
+     * options as they were before those of the default connection were added. */
     if (!dsn && !(queue->base_conf = jobq__conf_copy(queue->conf)))
         return jobq__error_nomem();
     return jobq__store_new(dsn, queue->conf, &queue->store);
@@ -90,6 +93,8 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
     return 0;
 }
 
+/* Exchanges the contents of two handles, so that the application's pointer leads to another
+ * store. */
 static void swap_queues(jobq_queue *a, jobq_queue *b)
 {
     const jobq_queue previous = *a;
@@ -98,6 +103,8 @@ static void swap_queues(jobq_queue *a, jobq_queue *b)
     *b = previous;
 }
 
+/* For tests: switches the handle to an empty memory store, or back to the original store, which
+ * waits in `replaced`. Every store but the memory store has JOBQ_FEATURE_SHARED. */
 int jobq_queue_use_memory(jobq_queue *queue, bool enable)
 {
     jobq_queue *other = queue->replaced;
@@ -109,8 +116,10 @@ int jobq_queue_use_memory(jobq_queue *queue, bool enable)
         jobq_queue_free(other);
     } else if (enable && jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED) {
         /* The options are added afterwards, because a store rejects those of other drivers. */
-        if ((rc = jobq_queue_new("memory:", NULL, &other)) < 0 ||
-            (rc = jobq_conf_merge(other->conf, queue->conf)) < 0) {
+        rc = jobq_queue_new("memory:", NULL, &other);
+        if (rc >= 0)
+            rc = jobq_conf_merge(other->conf, queue->conf);
+        if (rc < 0) {
             jobq_queue_free(other);
             return rc;
         }
@@ -163,8 +172,9 @@ void jobq_queue_free(jobq_queue *queue)
     jobq__free(queue);
 }
 
-/* Metrics are best effort: a flush neither opens a connection nor changes the last error. */
-static bool flush_metrics(jobq_queue *queue)
+/* Writes one batch of metrics, and returns whether that succeeded. Metrics are best effort, so this
+ * neither opens a connection nor changes the last error. */
+static bool flush_metrics_batch(jobq_queue *queue)
 {
     struct jobq_error saved;
     int rc;
@@ -180,19 +190,20 @@ static bool flush_metrics(jobq_queue *queue)
 void jobq__queue_flush_due_metrics(jobq_queue *queue)
 {
     if (jobq__metrics_flush_is_due(&queue->metrics, jobq__clock_mono_ms()))
-        flush_metrics(queue);
+        flush_metrics_batch(queue);
 }
 
 /* Loops because each write is limited in size. */
 void jobq__queue_flush_metrics(jobq_queue *queue)
 {
     while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) &&
-           flush_metrics(queue)) {
+           flush_metrics_batch(queue)) {
     }
 }
 
-/* Deletes the spare worker record that jobq_queue_reserve keeps. Errors are ignored because the
- * record expires anyway. */
+/* jobq_queue_reserve registers its caller as a worker, and keeps that registration (the idle lease)
+ * for the next call. This deletes it, unless it has expired or was inherited through fork(). Errors
+ * are ignored because it expires anyway. */
 void jobq__queue_release_idle_lease(jobq_queue *queue)
 {
     struct jobq_error saved;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internals of jobq_queue, the application's handle to a store.
+ *
+ * A view is a handle that pushes through the application's own database connection. It is derived
+ * from an ordinary handle, its parent (client/view.c).
  */
 #ifndef JOBQ_CORE_QUEUE_H
 #define JOBQ_CORE_QUEUE_H
@@ -14,7 +17,9 @@
 #include "core/rescue.h"
 #include "driver/driver.h"
 
-/* In-process counters. The last entry is a gauge: the age of the latest job at its delivery. */
+/* In-process counters. LEASE_REJECTED counts writes that were refused because the lease was lost,
+ * RESULTS_LOST outcomes that could not be stored, and DRAIN_EXPIRED jobs that outlasted a graceful
+ * shutdown. LAST_AGE is a gauge: the age of the latest job at its delivery. */
 #define JOBQ__COUNTER_LIST(X)           \
     X(PUSHED, "pushed")                 \
     X(PUSH_REJECTED, "push_rejected")   \
@@ -39,9 +44,13 @@ extern const char *const jobq__counter_names[JOBQ__COUNTERS];
 /* The counter that an outcome always increments, or -1. */
 extern const int jobq__outcome_counter[JOBQ_OUTCOMES];
 
-enum { JOBQ__QUEUE_SIZE = 129, JOBQ__CHECKED_CONNECTIONS = 32 };
+enum {
+    JOBQ__QUEUE_SIZE = 129, /* a queue's name with its NUL */
+    JOBQ__CHECKED_CONNECTIONS = 32
+};
 
-/* A worker record with no reserved job, which the next jobq_queue_reserve reuses. */
+/* jobq_queue_reserve registers its caller in the store as a worker with a lease. While that
+ * registration holds no job, it is idle, and the next call reuses it. */
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
@@ -51,10 +60,10 @@ typedef struct {
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
     jobq_batch batch;
-    const jobq_pause *first;
-    int64_t caller_until_ms; /* the pause of this process or its host, if there is a `first` */
+    const jobq_pause *first; /* the list of pauses, allocated in `batch`; NULL if none */
+    int64_t caller_until_ms; /* when this process's own pause ends; valid if there are pauses */
     int64_t control_version; /* the store's counter of pause changes at the time of the read */
-    bool known;
+    bool known;              /* the cache has been loaded and is valid */
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
 
@@ -62,7 +71,7 @@ struct jobq_queue {
     jobq__store *store;
     jobq_queue *parent;  /* NULL unless this is a view (client/view.c) */
     bool in_transaction; /* of a view: the application may have a transaction open */
-    jobq_conf *conf;     /* scope connection */
+    jobq_conf *conf;     /* the connection options */
     /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
     jobq_conf *base_conf;
     jobq_queue *replaced; /* the state that jobq_queue_use_memory restores, or NULL */
@@ -74,18 +83,21 @@ struct jobq_queue {
     jobq__heartbeat_list *heartbeats; /* created on first use */
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
-    /* The application's connections that views have found to be to the store's database. */
+    /* A cache for views: ids of the application's connections that lead to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
-    /* The worker record that may have reserved a job in a call whose reply was lost, or "". */
+    /* The worker id of a reserve call whose reply was lost, and which may thus hold a job, or
+     * "". */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
     int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
-    int64_t round_duration_ms;   /* of the last round of the coordinator that this handle ran */
-    int round_failures;          /* consecutive failed rounds */
-    jobq__rescue rescue;
-    jobq_eraser eraser;
+    /* Like a worker, jobq_queue_reserve periodically applies limits, fires schedules and advances
+     * flows. One such pass is a round. This is how long the last one took. */
+    int64_t round_duration_ms;
+    int round_failures;  /* consecutive failed rounds */
+    jobq__rescue rescue; /* decides when dead workers' jobs may be requeued */
+    jobq_eraser eraser;  /* a framework's callbacks for erasing its own data about jobs */
 };
 
-/* A view counts in its parent. */
+/* Returns the counters to update. A view uses those of its parent. */
 static inline int64_t *jobq__counters_of(jobq_queue *queue)
 {
     return queue->parent ? queue->parent->counters : queue->counters;

@@ -22,13 +22,15 @@ void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
     rescue->last_contact_ms = now_ms;
 }
 
+/* A failed call is evidence of an outage, so nothing is rescued for a whole lease. */
 void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
 {
     rescue->last_contact_ms = 0;
     rescue->suspended_until_ms = jobq__clock_mono_ms() + lease_ms;
 }
 
-/* The record of a jobq_queue_reserve caller lists no queues, so its job may be in any queue. */
+/* Whether the worker may hold jobs of one of these queues. A caller of jobq_queue_reserve is
+ * registered as a worker without queues, so its job may be in any queue. */
 static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -37,6 +39,8 @@ static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues
     return worker->queues.n == 0;
 }
 
+/* Returns the time until the first lease expires under which this process holds a job, or
+ * INT64_MAX. The caller must not lose its own job while it waits for a grace period. */
 static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms)
 {
     int64_t shortest_ms = INT64_MAX;
@@ -64,6 +68,8 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
     *decision = (jobq__rescue_decision){.own_lease_left_ms = INT64_MAX};
     if (jobq__clock_mono_ms() < rescue->suspended_until_ms)
         return 0;
+    /* After MAX_GRACE_MS, every grace period is over. The list then stays empty, which allows the
+     * rescue. */
     if (can_have_outages && contact_duration_ms < MAX_GRACE_MS)
         rc = jobq__store_leases(store, &workers);
     for (const jobq_worker_record *w = workers.first_worker; rc == 0 && w; w = w->next) {
@@ -77,6 +83,7 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
          * expire between this check and the maintenance call that rescues the jobs. */
         if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)
             decision->deferred = true;
+        /* wait_ms tells a short-lived caller how long it must stay to rescue jobs of its queues. */
         if (lease_left_ms <= 0 && grace_left_ms > decision->wait_ms &&
             may_serve(w, queues, queue_count))
             decision->wait_ms = grace_left_ms;

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the status lines of a worker's record. worker_status.h gives their format.
+ * Encodes and decodes the status that a worker stores with each heartbeat. It consists of lines
+ * whose fields are separated by tabs:
+ *
+ *     memory        BYTES
+ *     job           STARTED_AT_MS  ID  QUEUE  NAME  PID
+ *     step          STARTED_AT_MS  NAME  OCCURRENCE
+ *     child         PID
+ *     unresponsive  1
+ *
+ * A `step` line names the part of its handler that the preceding job is running (jobqueue/steps.h).
  */
 #include "core/worker_status.h"
 
@@ -9,8 +18,8 @@
 #include "config/validate.h"
 #include "util/str.h"
 
-/* Other programs can insert jobs with any bytes in their names. Such a name must not add lines to
- * the record, or make the store reject the heartbeat as invalid text. */
+/* Returns the text, or "?" if it is not a valid name. Other programs can insert jobs with any bytes
+ * in their names, which must not add lines to the status or make the store reject the heartbeat. */
 static const char *printable(const char *text)
 {
     return jobq__check_label(text, strlen(text)) == 0 ? text : "?";
@@ -35,7 +44,7 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
         jobq__buf_addf(out, "child\t%lld\n", (long long)status->child_pids[i]);
     if (status->is_unresponsive)
         jobq__buf_adds(out, "unresponsive\t1\n");
-    if (out->failed)
+    if (out->failed) /* out of memory: send the heartbeat without a status */
         out->n = length_before;
     out->failed = false;
 }

@@ -45,7 +45,8 @@ static char **split_lines(jobq_workers *workers, jobq_slice string)
     return lines;
 }
 
-/* Returns NULL if memory runs out. */
+/* Decodes the memory, child processes and running jobs of a worker. Returns NULL if out of
+ * memory. */
 static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
 {
     jobq__worker_status *status = jobq_batch_alloc(&workers->batch, sizeof(*status));
@@ -64,13 +65,20 @@ static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
     return status;
 }
 
-/* Only the id of a caller of jobq_queue_reserve names its host. */
+/* A caller of jobq_queue_reserve stores no host, so it is taken from the id, HOST:PID:RANDOM. */
 static jobq_slice host_of(const jobq_worker_record *record)
 {
     return record->host.n ? record->host : jobq__slice(record->id.p, strcspn(record->id.p, ":"));
 }
 
-static int read_states(jobq_queue *queue, jobq_workers *workers)
+/* Whether this is a caller of jobq_queue_reserve rather than a real worker. */
+static bool is_reserve_caller(const jobq_worker_info *worker)
+{
+    return worker->queues[0] == NULL;
+}
+
+/* Reads the requests from the store, and sets the state of each worker that they apply to. */
+static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *workers)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &workers->batch};
     const int rc = jobq__store_control(queue->store, &control);
@@ -79,7 +87,7 @@ static int read_states(jobq_queue *queue, jobq_workers *workers)
          row++) {
         const jobq__worker_requests requests = jobq__worker_requests_of(control.pauses, row->id);
 
-        if (requests.must_stop && row->queues[0])
+        if (requests.must_stop && !is_reserve_caller(row))
             row->state = JOBQ_WORKER_STOPPING;
         else if (requests.paused_until_ms != JOBQ__NOT_PAUSED)
             row->state = JOBQ_WORKER_PAUSED;
@@ -115,7 +123,8 @@ static int fill_rows(jobq_workers *workers)
             .child_count = status->child_count,
             .is_unresponsive = status->is_unresponsive,
             .jobs = status->jobs,
-            /* Without reserved jobs, those of the last heartbeat have ended since. */
+            /* The status is as old as the last heartbeat. If the worker holds no job now, the jobs
+             * that it lists have ended. */
             .job_count = record->reserved ? status->job_count : 0};
     }
     return workers->is_out_of_memory ? jobq__error_nomem() : 0;
@@ -134,7 +143,7 @@ int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
     if (rc >= 0)
         rc = fill_rows(workers);
     if (rc >= 0 && workers->count > 0)
-        rc = read_states(queue, workers);
+        rc = apply_pause_and_stop_requests(queue, workers);
     if (rc < 0) {
         jobq_workers_free(workers);
         return rc;
@@ -168,7 +177,9 @@ bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_res
 
         if (jobq_workers_get(workers, i)->state != JOBQ_WORKER_RUNNING)
             continue;
-        if (has_reserved && !jobq_workers_get(workers, i)->queues[0])
+        /* Such a caller lists no queues. Assume that it serves this one if that has reserved
+         * jobs. */
+        if (has_reserved && is_reserve_caller(jobq_workers_get(workers, i)))
             return true;
         for (size_t k = 0; (name = jobq_workers_get(workers, i)->queues[k]) != NULL; k++)
             if (jobq__slice_equal(jobq__slice_text(name), queue))
@@ -189,7 +200,8 @@ const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_sli
 
 bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
 {
-    if (!worker->queues[0]) /* a caller of jobq_queue_reserve does not describe its job */
+    /* Such a caller reports only counts. The job is running if all of its reserved jobs are. */
+    if (is_reserve_caller(worker))
         return worker->reserved > 0 && worker->running >= worker->reserved;
     for (size_t i = 0; i < worker->job_count; i++)
         if (strcmp(worker->jobs[i].id, job_id) == 0)
@@ -199,7 +211,9 @@ bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
 
 const char *jobq__worker_state_name(jobq_worker_state state)
 {
-    static const char *const names[] = {"running", "paused", "stopping"};
+    static const char *const names[] = {[JOBQ_WORKER_RUNNING] = "running",
+                                        [JOBQ_WORKER_PAUSED] = "paused",
+                                        [JOBQ_WORKER_STOPPING] = "stopping"};
 
     return names[state];
 }

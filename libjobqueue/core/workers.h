@@ -12,7 +12,8 @@
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);
 /* Returns the worker with this id, or NULL. */
 const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id);
-/* Whether the worker has reported the start of a job that it has reserved. */
+/* Whether the worker has reported that it is running the job `job_id`, which it must have
+ * reserved. */
 bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id);
 /* Counts the workers that are neither paused nor stopping. */
 size_t jobq__workers_running(const jobq_workers *workers);

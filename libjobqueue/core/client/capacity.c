@@ -22,6 +22,7 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_capacity(queue->store, &params));
 }
 
+/* Sets and returns JOBQ_EFULL. `capacity` is 0 if it could not be read. */
 static int fail_full(jobq_slice name, int64_t capacity)
 {
     char limit[48] = "";
@@ -33,6 +34,8 @@ static int fail_full(jobq_slice name, int64_t capacity)
     return jobq__error_mark_retryable(capacity);
 }
 
+/* Reads the capacity into `params`, and computes how many more jobs fit: INT64_MAX if there is no
+ * limit. Dead jobs occupy capacity, except for those that were cancelled. */
 static int read_room(jobq__store *store, jobq_capacity_params *params, int64_t *room_out)
 {
     jobq_counts counts;
@@ -68,6 +71,7 @@ int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *c
 {
     jobq_capacity_params params = {.queue = name, .read = true};
 
+    /* A bulk push may fail for many jobs of one queue, so the capacity is read only once. */
     if (!cache->queue.p || !jobq__slice_equal(cache->queue, name))
         *cache = (jobq__full_queue){
             name, jobq__store_capacity(queue->store, &params) < 0 ? 0 : params.capacity};

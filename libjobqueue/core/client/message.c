@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * Builds, validates and encodes messages (jobs to be pushed). api/client/push.c stores them.
+ *
+ * Besides its name and options, a message can have:
+ *
+ *  - a payload, which is either built with a writer or given as an already encoded body;
+ *  - a context: a map of strings, such as trace ids, that is stored with the job;
+ *  - a guard: a Lua script that Redis runs to decide whether to accept the push.
+ *
+ * jobq__message_prepare turns it into a jobq_push for the driver. The options that the store needs
+ * become fields of that struct. Those that only workers need are encoded in the job's header.
  */
 #include "core/client/message.h"
 
@@ -121,8 +130,8 @@ static bool is_utf8(const char *p, size_t n)
     return n == 0 || (p && jobq__utf8_valid(p, n));
 }
 
-static int check_pair(const jobq_message *m, const char *key, size_t key_n, const char *value,
-                      size_t value_n)
+static int check_context_entry(const jobq_message *m, const char *key, size_t key_n,
+                               const char *value, size_t value_n)
 {
     if (key_n == 0 || !is_utf8(key, key_n))
         return fail_context(key, key_n, "a key must be UTF-8 and not empty");
@@ -144,7 +153,7 @@ int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n, con
     int rc;
 
     jobq__error_clear();
-    rc = check_pair(m, key, key_n, value, value_n);
+    rc = check_context_entry(m, key, key_n, value, value_n);
     if (rc < 0)
         return rc;
     pair.key = jobq__arena_slice(&m->context_arena, key, key_n);
@@ -201,7 +210,9 @@ const jobq_error *jobq_message_error(const jobq_message *m)
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-static int get_body(jobq_message *m, const void **p, size_t *n, int *format)
+/* Returns the encoded payload in *p and *n: the body if one was set, or else what was written to
+ * the writer, or else null. The result is 0 or the writer's error code. */
+static int finish_body(jobq_message *m, const void **p, size_t *n, int *format)
 {
     static const unsigned char nil[] = {0xc0}; /* in MessagePack */
 
@@ -235,6 +246,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *header)
     *header =
         (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
     header->flow = m->flow;
+/* Copies each integer option, such as `tries`, and whether it was set. */
 #define COPY(key, option, member)                              \
     header->has_##option = jobq__conf_is_set(options, member); \
     header->member = options->s.member;
@@ -254,8 +266,9 @@ static void fill_header(const jobq_message *m, int format, jobq__header *header)
     header->until_started = options->s.unique_scope == JOBQ__UNIQUE_UNTIL_STARTED;
 }
 
-/* The store's clock decides when `at` is due. The local clock only checks the ten-year limit. */
-static int check_due(const jobq_conf *options)
+/* Validates the options `at` and `delay`. The local clock is good enough for the ten-year limit;
+ * the store's clock decides when the job is due. */
+static int check_due_time(const jobq_conf *options)
 {
     if (jobq__conf_is_set(options, at_ms) && jobq__conf_is_set(options, delay_ms))
         return jobq__error_invalid("at", "options \"at\" and \"delay\" cannot both be set");
@@ -264,6 +277,7 @@ static int check_due(const jobq_conf *options)
     return 0;
 }
 
+/* Whether an option is set that requires another one. Most pushes can skip the check below. */
 static bool has_dependent_options(const jobq_conf *options)
 {
     return options->s.idempotent || jobq__conf_is_set(options, idempotent_for_ms) ||
@@ -315,6 +329,7 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
 {
     const jobq__settings *s = &m->options->s;
 
+    /* key_owner, the last field, is an output buffer. Clearing its first byte is enough. */
     memset(item, 0, offsetof(jobq_push, key_owner));
     item->key_owner[0] = '\0';
     item->queue = jobq__slice_text(s->queue ? s->queue : queue);
@@ -333,7 +348,8 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->on_duplicate = (uint8_t)s->on_duplicate;
 }
 
-/* The option parser has limited the number and length of the tags or sensitive keys. */
+/* Joins tags or sensitive keys with commas. Returns a NULL slice for an empty list. They fit into
+ * `out`, because the option parser has limited their number and length. */
 static jobq_slice join_names(const jobq__names *list, char out[JOBQ__TAG_LIST_SIZE])
 {
     size_t used = 0;
@@ -361,7 +377,7 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
     char tags[JOBQ__TAG_LIST_SIZE], sensitive[JOBQ__TAG_LIST_SIZE];
     jobq__header header;
     int format;
-    int rc = get_body(m, &item->body.p, &item->body.n, &format);
+    int rc = finish_body(m, &item->body.p, &item->body.n, &format);
 
     if (rc == 0)
         rc = check_body(format, item->body.p, item->body.n, max_payload);
@@ -386,7 +402,7 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     if (m->name.n == 0)
         return jobq__error_set(JOBQ_EINVAL,
                                "the job has no name (expected 1 to 255 bytes of UTF-8)");
-    rc = check_due(m->options);
+    rc = check_due_time(m->options);
     if (rc == 0 && has_dependent_options(m->options))
         rc = check_dependent_options(m->options);
     if (rc < 0)

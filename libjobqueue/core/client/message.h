@@ -12,23 +12,28 @@
 #include "util/error.h"
 
 struct jobq_message {
-    jobq__buf name, body, header, deferred;
-    jobq_writer *writer; /* created on first use */
-    bool has_body;
-    int format;
-    jobq_conf *options;        /* scope push */
+    jobq__buf name, body;
+    jobq__buf header; /* the encoded options */
+    /* The whole encoded push, if its check for duplicates must wait until the application's
+     * transaction has committed (api/client/push.c). */
+    jobq__buf deferred;
+    jobq_writer *writer; /* builds the payload; created on first use */
+    bool has_body;       /* the payload is in `body`, already encoded, and `writer` is ignored */
+    int format;          /* JOBQ_FORMAT_* of `body` */
+    jobq_conf *options;  /* the push options */
     jobq__arena context_arena; /* owns the context */
-    jobq__pair *context;
+    jobq__pair *context;       /* strings, such as trace ids, that are stored with the job */
     size_t context_count, context_bytes;
-    jobq__flow_link flow;           /* set only while a flow encodes the message */
-    jobq__inherited_tags inherited; /* likewise */
+    /* These two are set only while a flow (a chain, batch or graph) encodes the message. */
+    jobq__flow_link flow;
+    jobq__inherited_tags inherited;
     bool has_guard;
-    jobq_statement guard; /* the condition for the push; points into guard_arena */
+    jobq_statement guard; /* a Lua condition for the push; points into guard_arena */
     jobq__arena guard_arena;
     jobq_batch scratch; /* owns the unique key that a schedule gives its job */
     /* The result of the last push. */
     char id[JOBQ_ID_SIZE];
-    int result;
+    int result; /* see jobq_message_result */
     struct jobq_error error;
 };
 

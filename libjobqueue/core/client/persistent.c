@@ -51,8 +51,9 @@ static void add_option(jobq__buf *key, const jobq__option *option, const jobq__s
         jobq__buf_add(key, field, option->type == JOBQ__TYPE_ENUM ? sizeof(int) : sizeof(int64_t));
 }
 
-/* Returns false if out of memory. */
-static bool set_key(jobq__store *store, const jobq_conf *conf)
+/* Builds the store's cache key from everything that affects its connection. Returns false if out of
+ * memory. */
+static bool set_cache_key(jobq__store *store, const jobq_conf *conf)
 {
     jobq__buf key = {0};
 
@@ -89,6 +90,8 @@ static void close_entry(jobq_connection_cache *cache, size_t i)
     jobq__store_free(remove_entry(cache, i));
 }
 
+/* Removes the connections that are too old or have been idle too long. An entry without an open
+ * connection stays for as long as it knows its database's id (see can_persist). */
 static void close_expired(jobq_connection_cache *cache)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -113,8 +116,9 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
-/* A store that only pushes through the application's connection (view.c) has none of its own. It is
- * still worth keeping, because it remembers the identity of its database. */
+/* Whether the store is worth caching. It has no key if persistence is off. A store that only pushes
+ * through the application's database connection (view.c) has no open connection. It is still
+ * cached, because it remembers its database's id, which takes a connection to find out. */
 static bool can_persist(const jobq__store *store)
 {
     if (!store->cache.key.p)
@@ -149,7 +153,7 @@ void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *que
 
     if (!cache || !queue || !queue->conf->s.persistent ||
         !(queue->store->driver->features & JOBQ_FEATURE_SHARED) ||
-        !set_key(queue->store, queue->conf))
+        !set_cache_key(queue->store, queue->conf))
         return;
     close_expired(cache);
     i = find_entry(cache, queue->store->cache.key);
@@ -179,6 +183,7 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
     jobq_queue_free(queue);
 }
 
+/* The dashboard keeps its state on the connection, so that it too survives between requests. */
 void jobq_queue_attach(jobq_queue *queue, void *data, void (*destroy)(void *data))
 {
     queue->store->attachment.data = data;

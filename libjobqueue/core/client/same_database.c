@@ -12,6 +12,7 @@
 #include "driver/store.h"
 #include "util/error.h"
 
+/* Returns a query parameter of the DSN, or else `otherwise`, or else "". */
 static const char *option_or(const jobq__store *store, const char *name, jobq_slice otherwise)
 {
     const char *value = jobq__dsn_option(&store->config, name);
@@ -21,6 +22,7 @@ static const char *option_or(const jobq__store *store, const char *name, jobq_sl
     return otherwise.n ? otherwise.p : "";
 }
 
+/* Returns "localhost" for every local address, including a Unix socket. */
 static const char *host_of(const jobq__store *store)
 {
     const char *host = option_or(store, "host", store->config.host);
@@ -39,8 +41,8 @@ static long port_of(const jobq__store *store)
     return store->config.port ? store->config.port : store->driver->tx_dialect->default_port;
 }
 
-/* The path keeps its slash if the DSN has no host. */
-static const char *name_of(const jobq__store *store)
+/* Strips the leading slash, which the path still has if the DSN has no host. */
+static const char *database_name_of(const jobq__store *store)
 {
     const char *name = option_or(store, "dbname", store->config.path);
 
@@ -57,17 +59,20 @@ bool jobq__is_same_file(const char *a, const char *b)
 
 static bool is_same_database(const jobq__store *a, const jobq__store *b)
 {
+    /* Only SQL drivers have a tx_dialect, and each has its own. */
     if (!a->driver->tx_dialect || a->driver->tx_dialect != b->driver->tx_dialect)
         return false;
     if (a->file || b->file)
         return a->file && b->file && jobq__is_same_file(a->file, b->file);
     return strcasecmp(host_of(a), host_of(b)) == 0 && port_of(a) == port_of(b) &&
-           strcmp(name_of(a), name_of(b)) == 0;
+           strcmp(database_name_of(a), database_name_of(b)) == 0;
 }
 
+/* Returns 1 or 0, or JOBQ_ENOMEM. The temporary handle only parses `dsn` and never connects. */
 int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)
 {
     jobq_queue *other = NULL;
+    bool is_same;
     int rc;
 
     jobq__error_clear();
@@ -77,8 +82,8 @@ int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)
     rc = jobq_queue_new(dsn, NULL, &other);
     if (rc == JOBQ_ENOMEM)
         return rc;
-    rc = rc == 0 && is_same_database(queue->store, other->store);
+    is_same = rc == 0 && is_same_database(queue->store, other->store);
     jobq_queue_free(other);
     jobq__error_clear();
-    return rc;
+    return is_same;
 }

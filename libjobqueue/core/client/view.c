@@ -49,19 +49,20 @@ typedef struct {
     jobq__store store;
     jobq_driver driver;
     const jobq_tx_dialect *sql;
-    int placeholders;
+    int placeholders; /* JOBQ_PLACEHOLDER_*: the style that the application's client expects */
     jobq_execute_fn execute;
     void *user_data;
-    void *builder; /* a handle of a server's driver that builds statements and never connects */
-    uint64_t connection_id;
-    bool is_checked; /* the connection has been seen to be to the store's database */
+    void *builder;          /* the real driver's handle, only for building SQL; NULL on SQLite */
+    uint64_t connection_id; /* identifies the application's connection; 0 = unknown */
+    bool is_same_database;  /* that connection is known to lead to the store's database */
 } view;
 
 /* One operation of a view. After an error, its further steps do nothing. */
 typedef struct {
     view *view;
     int error;
-    bool has_savepoint, lacks_lock;
+    bool has_savepoint;
+    bool lock_failed; /* SQLite refused the write lock */
     jobq_batch memory;
     jobq__buf text, params; /* the next statement; `params` is an array of jobq_param */
     size_t bytes;           /* the size of its parameters */
@@ -118,6 +119,8 @@ static void build_statement(operation *op, jobq_tx_params *params)
         keep_first_error(op, store->driver->tx_statement(op->view->builder, params));
 }
 
+/* Passes a statement to the application's callback, and leaves its result in op->rows. Clears the
+ * collected text and parameters for the next statement. */
 static void execute(operation *op, jobq_statement statement)
 {
     const view *v = op->view;
@@ -158,7 +161,8 @@ static size_t value_count(const operation *op)
     return op->error ? 0 : op->rows.values.n / sizeof(jobq_slice);
 }
 
-/* The value is absent if it is NULL or the result has fewer values. */
+/* Returns the i-th value of the last result, counting row by row. Its pointer is NULL for an SQL
+ * NULL, beyond the end, and after an error. */
 static jobq_slice value_at(const operation *op, size_t i)
 {
     const jobq_slice *values = (const void *)op->rows.values.p;
@@ -202,8 +206,9 @@ static void fail_unexpected_result(operation *op)
 
 enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the values of database_get */
 
-/* Follows a call on the parent's store, so that a view leaves no idle connection. */
-static void release_parent(jobq__store *store, bool was_open)
+/* Closes the parent's connection if it was opened only for the preceding call, so that a view
+ * leaves no idle connection. The last error is preserved. */
+static void disconnect_unless_was_open(jobq__store *store, bool was_open)
 {
     struct jobq_error saved;
 
@@ -214,17 +219,20 @@ static void release_parent(jobq__store *store, bool was_open)
     jobq__error_restore(&saved);
 }
 
+/* Reads the id and schema version of the store's database through the parent's own connection. */
 static void identify_store(operation *op)
 {
     jobq_queue *parent = op->view->queue.parent;
     const bool was_open = jobq__store_is_open(parent->store);
 
     keep_first_error(op, jobq__store_identify(parent->store, &parent->store->database));
-    release_parent(parent->store, was_open);
+    disconnect_unless_was_open(parent->store, was_open);
 }
 
-/* Host names and database names cannot be compared, because of aliases and connection poolers. */
-static bool is_on_store_server(operation *op)
+/* Returns whether the result of database_get, in op->rows, has the id of the store's database. On a
+ * mismatch, it first reconnects the parent to refresh that id. Host names and database names cannot
+ * be compared instead, because of aliases and connection poolers. */
+static bool verify_server_database(operation *op)
 {
     jobq__store *store = op->view->queue.parent->store;
     const int64_t id = integer_at(op, DATABASE_ID);
@@ -238,7 +246,9 @@ static bool is_on_store_server(operation *op)
     return id == store->database.id;
 }
 
-static uint64_t *checked_connection(const view *v)
+/* The parent caches the ids of the connections that have passed check_database, so that later views
+ * can skip it. Returns the place for this view's id in that hash table. */
+static uint64_t *connection_cache_slot(const view *v)
 {
     return &v->queue.parent->checked_connections[v->connection_id % JOBQ__CHECKED_CONNECTIONS];
 }
@@ -258,9 +268,10 @@ static void check_database(operation *op)
         fail_unexpected_result(op);
         return;
     }
-    v->is_checked = store->file ? jobq__is_same_file(name, store->file) : is_on_store_server(op);
-    *checked_connection(v) = v->is_checked ? v->connection_id : 0;
-    if (!v->is_checked && !op->error)
+    v->is_same_database =
+        store->file ? jobq__is_same_file(name, store->file) : verify_server_database(op);
+    *connection_cache_slot(v) = v->is_same_database ? v->connection_id : 0;
+    if (!v->is_same_database && !op->error)
         keep_first_error(
             op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
                                        "cannot push through a connection to the database %s: the "
@@ -270,8 +281,9 @@ static void check_database(operation *op)
 
 /* ---- the beginning and end of an operation --------------------------------------------------- */
 
-/* The application may hold the only write lock, so the schema is created through its connection. A
- * rollback can remove the schema again, and therefore every operation checks for it. */
+/* Checks SQLite's schema, and creates it if it is missing. That must go through the application's
+ * connection, which may hold the only write lock. A rollback can remove the schema again, and
+ * therefore every operation checks for it. */
 static void ensure_schema(operation *op)
 {
     const jobq_tx_dialect *sql = op->view->sql;
@@ -303,24 +315,25 @@ static void ensure_schema(operation *op)
 static void begin_operation(operation *op, view *v)
 {
     *op = (operation){.view = v, .rows.memory = &op->memory};
-    v->is_checked |= v->connection_id && *checked_connection(v) == v->connection_id;
-    if (!v->is_checked || v->sql->has_single_writer)
+    v->is_same_database |= v->connection_id && *connection_cache_slot(v) == v->connection_id;
+    if (!v->is_same_database || v->sql->has_single_writer)
         check_database(op);
     if (!v->sql->has_single_writer)
         return;
     run_sql(op, v->sql->savepoint);
     op->has_savepoint = op->error == 0;
     run_sql(op, v->sql->lock);
-    op->lacks_lock = op->has_savepoint && op->error == JOBQ_ECALLBACK;
+    op->lock_failed = op->has_savepoint && op->error == JOBQ_ECALLBACK;
     ensure_schema(op);
 }
 
-/* The application may have pointed its connection at another database since the last check. A push
- * statement notices that, but the other statements that write do not. */
-static void begin_checked(operation *op, view *v)
+/* Like begin_operation, but ignores earlier checks of the database, because the application may
+ * have switched its connection to another one. A push statement detects that itself, but the other
+ * statements that write do not. */
+static void begin_operation_with_recheck(operation *op, view *v)
 {
-    v->is_checked = false;
-    *checked_connection(v) = 0;
+    v->is_same_database = false;
+    *connection_cache_slot(v) = 0;
     begin_operation(op, v);
 }
 
@@ -333,7 +346,7 @@ static int end_operation(operation *op)
         jobq__error_save(&cause);
         op->error = 0;
         if (rc < 0)
-            run_sql(op, op->view->sql->undo);
+            run_sql(op, op->view->sql->undo); /* rolls back to the savepoint */
         run_sql(op, op->view->sql->release);
         if (rc < 0)
             op->error = jobq__error_restore(&cause);
@@ -355,7 +368,8 @@ static jobq_statement build_push(operation *op, const jobq_push *item)
     return params.statement;
 }
 
-/* `column` is the position of the values `id` and `result`. */
+/* Copies the result of a push into `item`. The value at index `column` is a job id, which after a
+ * conflict is that of the job that has the unique key. The next value names the result. */
 static void read_push_result(operation *op, size_t column, jobq_push *item)
 {
     static const struct {
@@ -378,8 +392,9 @@ static void read_push_result(operation *op, size_t column, jobq_push *item)
     fail_unexpected_result(op);
 }
 
-/* Pushes the first items with one statement, and returns their number, or 0 if there is no result.
- * Statements that are queries are joined, to save round trips. */
+/* Pushes as many of the items as fit into one statement, and returns their number. Returns 0 after
+ * an error, or if the statement returned no rows. If the driver pushes with a SELECT, several are
+ * joined with UNION ALL to save round trips. Otherwise only the first item is pushed. */
 static size_t push_some(operation *op, jobq_push *items, size_t n)
 {
     enum { POSITION, ID, COLUMNS = 3 };
@@ -418,7 +433,8 @@ static void push_all(operation *op, jobq_push *items, size_t n)
         count = push_some(op, items + done, n - done);
         if (count > 0)
             continue;
-        /* The statement ran in another database than the one that it was built for. */
+        /* A push stores nothing and returns no row in a database other than the one that it was
+         * built for. The known id may only be outdated, so check it and try once more. */
         check_database(op);
         count = push_some(op, items + done, n - done);
         if (count == 0)
@@ -426,8 +442,9 @@ static void push_all(operation *op, jobq_push *items, size_t n)
     }
 }
 
-/* If the connection has no transaction, discards the error of the operation that has just failed
- * and returns true. */
+/* Returns true if the application has no transaction open and has discarded the exception of the
+ * failed operation. An empty transaction tests the former, because BEGIN fails inside another one.
+ * Passing a NULL statement to the callback requests the latter. */
 static bool recover_outside_transaction(view *v)
 {
     operation op = {.view = v, .rows.memory = &op.memory};
@@ -447,15 +464,16 @@ static int view_push(void *handle, jobq_push *items, size_t n)
     push_all(&op, items, n);
     rc = end_operation(&op);
     /* SQLite refuses the lock to a connection whose open cursor is older than a worker's last
-     * write. Without a transaction, the parent's connection is as good. */
-    if (op.lacks_lock && recover_outside_transaction(v))
+     * write. If there is no transaction to join, the parent's connection can push instead. */
+    if (op.lock_failed && recover_outside_transaction(v))
         return jobq__store_push(v->queue.parent->store, items, n);
     return rc;
 }
 
 /* ---- queues ---------------------------------------------------------------------------------- */
 
-static void add_queue(operation *op, jobq_slice queue)
+/* Creates the queue's row if it is missing and the driver needs one. */
+static void ensure_queue(operation *op, jobq_slice queue)
 {
     if (!op->view->sql->queue_add)
         return;
@@ -478,7 +496,7 @@ static int view_capacity(void *handle, jobq_capacity_params *params)
     return end_operation(&op);
 }
 
-/* Reports all jobs that occupy capacity as ready. */
+/* Reports all jobs that occupy capacity as ready, because the capacity check needs only the sum. */
 static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
 {
     operation op;
@@ -490,7 +508,10 @@ static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
     return end_operation(&op);
 }
 
-/* ---- the coordinator's keys and journal ------------------------------------------------------ */
+/* ---- flows and signals ----------------------------------------------------------------------- */
+
+/* A flow (a chain, batch or graph of jobs) keeps its state in the store's key-value table. A
+ * message is a row in the journal, a table of events that the queue's workers process. */
 
 static jobq_slice read_key(operation *op, const char *sql, jobq_slice queue, jobq_slice key,
                            jobq_batch *out)
@@ -501,8 +522,7 @@ static jobq_slice read_key(operation *op, const char *sql, jobq_slice queue, job
     return bytes_of_result(op, out);
 }
 
-/* Flows keep their state in a key-value table, and send messages to the workers through a journal
- * table. A view reads single keys, but no ranges. */
+/* Reads single keys. Unlike a real driver, a view does not support ranges. */
 static int view_kv_read(void *handle, jobq_kv_read *read)
 {
     operation op;
@@ -515,7 +535,7 @@ static int view_kv_read(void *handle, jobq_kv_read *read)
     return end_operation(&op);
 }
 
-static void add_key(operation *op, jobq_slice queue, jobq_kv item)
+static void add_key_params(operation *op, jobq_slice queue, jobq_kv item)
 {
     add_text(op, queue);
     add_bytes(op, item.key);
@@ -530,33 +550,36 @@ static void insert_keys(operation *op, const jobq_kv_commit *commit)
              i < commit->write_count && count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
              count++) {
             jobq__buf_addf(&op->text, "%s %s", count ? "," : "", op->view->sql->keys_add_row);
-            add_key(op, commit->queue, commit->writes[i++]);
+            add_key_params(op, commit->queue, commit->writes[i++]);
         }
         run_sql(op, jobq__buf_text(&op->text));
     }
 }
 
-/* Writes new keys, messages, and members of flows for any queue. The caller has checked the
- * capacity. The jobs come last, so that they find their flow even if no transaction is open. */
+/* Writes a flow's new keys, its messages and its jobs, which may be for any queue. The caller has
+ * checked the capacity. The jobs come last, so that a worker finds their flow even if no
+ * transaction is open and each statement commits at once. */
 static int view_kv_commit(void *handle, jobq_kv_commit *commit)
 {
     view *v = handle;
     operation op;
 
+    /* This internal queue has the keys that all producers share. The parent writes them, so that
+     * the application's transaction does not keep them locked. */
     if (!v->sql->has_single_writer && jobq__slice_equal(commit->queue, JOBQ__INDEX_QUEUE)) {
-        jobq__store *store = v->queue.parent->store; /* see jobq__queue_for_shared_rows */
+        jobq__store *store = v->queue.parent->store;
         const bool was_open = jobq__store_is_open(store);
         const int rc = jobq__store_kv_commit(store, commit);
 
-        release_parent(store, was_open);
+        disconnect_unless_was_open(store, was_open);
         return rc;
     }
-    begin_checked(&op, v);
-    add_queue(&op, commit->queue);
+    begin_operation_with_recheck(&op, v);
+    ensure_queue(&op, commit->queue);
     insert_keys(&op, commit);
     for (size_t i = 0; i < commit->message_count; i++) {
         add_text(&op, commit->queue);
-        add_param(&op, (jobq_param){.type = JOBQ_PARAM_NULL});
+        add_param(&op, (jobq_param){.type = JOBQ_PARAM_NULL}); /* no job id */
         add_bytes(&op, commit->messages[i]);
         run_sql(&op, op.view->sql->message_add);
     }
@@ -571,9 +594,9 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
 {
     operation op;
 
-    begin_checked(&op, (view *)handle);
-    add_queue(&op, queue);
-    add_key(&op, queue, change);
+    begin_operation_with_recheck(&op, (view *)handle);
+    ensure_queue(&op, queue);
+    add_key_params(&op, queue, change);
     add_bytes(&op, expected);
     run_sql(&op, op.view->sql->key_swap);
     *current_out = read_key(&op, op.view->sql->key_get_latest, queue, change.key, out);
@@ -588,7 +611,8 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
     operation op;
     int rc;
 
-    begin_checked(&op, (view *)handle);
+    begin_operation_with_recheck(&op, (view *)handle);
+    /* The query takes the id twice, and returns the job's queue and whether the job is dead. */
     add_text(&op, id);
     add_text(&op, id);
     run_sql(&op, op.view->sql->job_queue_get);

@@ -7,7 +7,9 @@
  * adapter therefore calls jobq_job_mark_not_attempted, and the dead job shows the reason and error
  * of the crash. jobq_job_mark_timed_out does the same for a timeout that the framework has handled.
  *
- * Both only set job->cause. jobq__job_apply_cause uses it when the outcome is recorded.
+ * Both functions only leave a mark in job->cause, whose kind is otherwise JOBQ__CAUSE_OUTCOME.
+ * jobq__job_apply_cause uses the mark when the attempt ends. An outcome says how one attempt ended,
+ * and a reason says why a job is dead.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -15,8 +17,8 @@
 #include "core/job/job.h"
 #include "util/error.h"
 
-/* Returns the reason of a job whose last attempt was aborted with the named outcome, and
- * JOBQ__REASON_NONE for any other name. */
+/* An attempt is aborted if it times out, crashes, loses its lease or calls exit(). Maps the name of
+ * such an outcome to the reason for the dead job. Returns JOBQ__REASON_NONE for any other name. */
 static uint8_t find_abort_reason(const char *outcome)
 {
     if (!outcome)
@@ -40,7 +42,9 @@ void jobq_job_mark_timed_out(jobq_job *job)
         set_cause(job, JOBQ__CAUSE_TIMEOUT, JOBQ__REASON_TIMED_OUT);
 }
 
-static void read_previous_attempt(jobq_job *job)
+/* Reads the previous attempt from the store. If it was aborted, sets job->cause.reason and
+ * job->previous_error from it. */
+static void adopt_previous_abort(jobq_job *job)
 {
     const jobq_record *found = jobq__job_find_record(job);
     jobq__history_entry last;
@@ -63,9 +67,9 @@ void jobq_job_mark_not_attempted(jobq_job *job)
     if (!job)
         return;
     set_cause(job, JOBQ__CAUSE_EARLIER_ATTEMPT, JOBQ__REASON_NONE);
-    /* A manual retry resets the counters, but keeps the history. */
+    /* Without a counted attempt, any history predates a manual retry and is not the cause. */
     if (job->counters.failures + job->counters.crashes > 0)
-        read_previous_attempt(job);
+        adopt_previous_abort(job);
     jobq__error_clear();
 }
 
@@ -73,7 +77,7 @@ void jobq_job_mark_not_attempted(jobq_job *job)
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
-    job->job_error = job->suspension_error;
+    job->job_error = job->suspension_error; /* where that function has left the error */
     set_cause(job, JOBQ__CAUSE_OUTCOME,
               job->forced_reason ? job->forced_reason
                                  : find_abort_reason(job->job_error.class_name.p));
@@ -89,8 +93,9 @@ void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
     if (job->must_fail) {
         apply_forced_failure(job, outcome);
     } else if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
-        /* Nothing was marked, but the job may fail because one of its steps was interrupted. The
-         * class of that error is the name of an outcome, such as "timed_out". */
+        /* Nothing was marked. But the job may be failing because one of its steps
+         * (jobqueue/steps.h) was aborted. The class of such an error is the name of an outcome,
+         * such as "timed_out". */
         if (is_final && job->steps)
             job->cause.reason = find_abort_reason(job->job_error.class_name.p);
     } else if (!ends_attempt) {

@@ -23,7 +23,8 @@ static void write_described_result(jobq__buf *out, jobq_push job, const jobq__he
                                .context = context,
                                .context_count = jobq__context_copy_kept(header, context)};
     jobq__buf encoded_header = {0}, arguments = {0}, description = {0};
-    /* All arguments or none, or a person's name could be kept without the id that selects it. */
+    /* Keep all arguments or none. A partial copy could have a person's name, but not the id by
+     * which a request to erase that person's data would find it. */
     const bool has_arguments =
         jobq__arguments_encode(header, job.body, &arguments) && arguments.n <= MAX_ARGUMENTS_BYTES;
     const int rc = jobq__header_write(&encoded_header, &kept);
@@ -32,7 +33,8 @@ static void write_described_result(jobq__buf *out, jobq_push job, const jobq__he
     job.body = has_arguments ? jobq__slice(arguments.p, arguments.n) : jobq__slice(NULL, 0);
     jobq__encode_push(&description, &job);
     result.name = job.name;
-    if (rc == 0 && !arguments.failed && !description.failed) /* the result matters more */
+    /* If the description could not be built, the result is stored without it. */
+    if (rc == 0 && !arguments.failed && !description.failed)
         result.description = jobq__slice(description.p, description.n);
     jobq__stored_result_write(out, &result);
     jobq__buf_free(&encoded_header);
@@ -54,7 +56,8 @@ void jobq__record_describe(jobq__buf *out, const jobq_record *job, jobq__stored_
     jobq__header header = {0};
     jobq__arena arena = {0};
 
-    if (jobq__header_read(job->header, &arena, &header) == 0) /* it says what is sensitive */
+    /* The header says which arguments are sensitive. If it is unreadable, none are kept. */
+    if (jobq__header_read(job->header, &arena, &header) == 0)
         push.body = job->body;
     write_described_result(out, push, &header, result);
     jobq__arena_free(&arena);

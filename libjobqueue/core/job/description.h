@@ -10,8 +10,9 @@
 #include "core/job/job.h"
 #include "core/job/result.h"
 
-/* Like jobq__stored_result_write, but adds the job's name and description to `result`. */
+/* Encodes `result` into `out`, together with the name and description of a running job. */
 void jobq__job_describe(jobq__buf *out, const jobq_job *job, jobq__stored_result result);
+/* The same for a job that was read from the store. */
 void jobq__record_describe(jobq__buf *out, const jobq_record *job, jobq__stored_result result);
 
 #endif

@@ -16,7 +16,8 @@ enum { BODY_MAX = 4096 };
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void put_string(jobq_writer *w, const char *key, jobq_slice text, size_t max)
+/* Writes a key and its text, truncated to `max` bytes. Writes nothing if text.p is NULL. */
+static void put_optional_field(jobq_writer *w, const char *key, jobq_slice text, size_t max)
 {
     char sanitized[JOBQ__FAILURE_HOOK_MESSAGE_MAX + 1];
     const size_t n = text.p ? jobq__job_error_sanitize(sanitized, max, text) : 0;
@@ -33,12 +34,12 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
 
     jobq_writer_map(w, 3 /* id, reason, died */ + (dead_job->class_name.p != NULL) +
                            (dead_job->message.p != NULL));
-    put_string(w, "id", dead_job->id, JOBQ_ID_SIZE);
-    put_string(w, "reason", reason, JOBQ_ID_SIZE);
+    put_optional_field(w, "id", dead_job->id, JOBQ_ID_SIZE);
+    put_optional_field(w, "reason", reason, JOBQ_ID_SIZE);
     jobq_writer_str(w, "died", strlen("died"));
     jobq_writer_int(w, dead_job->died_at_ms);
-    put_string(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
-    put_string(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
+    put_optional_field(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_optional_field(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
 }
 
 static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
@@ -91,13 +92,13 @@ const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_j
         return NULL;
     jobq__id_new_job(id);
     push->queue = jobq__failure_hook_queue(queue, dead_job->queue);
-    jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET); /* embeds a hash of the queue in the id */
     push->id = jobq__arena_slice(arena, id, sizeof(id) - 1);
     push->name = jobq__arena_slice(arena, dead_job->name.p, dead_job->name.n);
     push->header = build_header(arena, dead_job->header);
     push->body = build_body(arena, dead_job);
     push->version = dead_job->version;
-    push->fresh_id = true;
+    push->fresh_id = true; /* a generated id cannot be a duplicate */
     return push->id.p && push->name.p && push->header.p && push->body.p ? push : NULL;
 }
 

@@ -19,6 +19,8 @@
 
 enum { DEFAULT_MAX_RESULT_BYTES = 1048576 };
 
+/* Returns 0 if the job's attempt is still in progress, or else an error code. The copy of a job
+ * that an event listener receives has no `ops`. */
 static int check_reserved(const jobq_job *job)
 {
     if (job && job->ops)
@@ -72,6 +74,7 @@ bool jobq_job_is_kept(const jobq_job *job)
            !jobq__queue_is_internal(job->queue); /* jobs that run `failed` callbacks are not kept */
 }
 
+/* Sets the encoded result or, with `is_error`, a message that says why it cannot be stored. */
 static int set_result(jobq_job *job, bool is_error, const void *p, size_t n)
 {
     jobq__buf_reset(&job->result);
@@ -132,6 +135,8 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
         stored.body = result;
     if (with_result && job->has_result_error)
         stored.error = result;
+    /* A flow (a chain, batch or graph) keeps the result after the job is deleted, and so also needs
+     * the job's name, arguments and run time. */
     if (with_result && job->policy.in_flow) {
         stored.run_ms = jobq__clock_mono_ms() -
                         (job->started_mono_ms ? job->started_mono_ms : job->delivered_mono_ms);
@@ -139,7 +144,7 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
         return;
     }
     jobq__buf_reset(out);
-    /* A flow is told even that there is no result, so that it can recognize one that was lost. */
+    /* A job in a flow stores even an empty result, so that the flow can tell it from a lost one. */
     if (stored.has_percent || stored.body.p || stored.error.p || job->policy.in_flow)
         jobq__stored_result_write(out, &stored);
 }
@@ -170,6 +175,8 @@ int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
     return job->ops->acquire_store(job, access);
 }
 
+/* Ends the access that jobq__job_acquire_store began, and returns `rc`. `for_done` tells the owner
+ * that the application was given SQL with which it may complete the job itself. */
 int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
 {
     access->result = rc;
@@ -254,10 +261,13 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
     jobq__buf_free(&buf);
 }
 
-/* The memory store cannot take part in a transaction. The job ends with its handler instead. */
-static const jobq_statement no_op = {.text = {"SELECT 1", sizeof("SELECT 1") - 1}};
+/* The done statement of the memory store, which cannot take part in a transaction. Its job is
+ * completed as usual when the handler returns. */
+static const jobq_statement no_op_statement = {.text = {"SELECT 1", sizeof("SELECT 1") - 1}};
 
-static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
+/* Builds the SQL that completes the job inside the application's transaction. */
+static int build_done_statement(jobq_job *job, int placeholders,
+                                const jobq_statement **statement_out)
 {
     jobq__job_store_access access = {0};
     jobq_settlement s;
@@ -275,7 +285,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     if (rc < 0)
         return rc;
     if (!(jobq__store_driver(access.store)->features & JOBQ_FEATURE_SHARED)) {
-        *statement_out = &no_op;
+        /* Only the memory store is not shared between processes. */
+        *statement_out = &no_op_statement;
         return jobq__job_release_store(job, &access, /* for_done */ false, 0);
     }
     params.worker = access.worker;
@@ -288,8 +299,9 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
         statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
     if (statement)
         *statement_out = statement;
-    return jobq__job_release_store(job, &access, /* for_done */ true,
-                                   rc < 0 || statement ? rc : jobq__error_nomem());
+    else if (rc >= 0)
+        rc = jobq__error_nomem();
+    return jobq__job_release_store(job, &access, /* for_done */ true, rc);
 }
 
 /* The statement includes the job's result, which is then cleared from the job. If the caller rolls
@@ -301,14 +313,15 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
     jobq__error_clear();
     if (!statement_out)
         return jobq__error_set(JOBQ_EINVAL, "statement_out must not be NULL");
-    rc = get_done_statement(job, placeholders, statement_out);
-    if (job && (rc < 0 || *statement_out != &no_op))
+    rc = build_done_statement(job, placeholders, statement_out);
+    if (job && (rc < 0 || *statement_out != &no_op_statement))
         job->has_result = job->has_result_error = false;
     return rc;
 }
 
 /* ---- the fingerprint ------------------------------------------------------------------------- */
 
+/* Returns the SHA-256 of the name, version and payload, separated by NUL bytes, in hexadecimal. */
 const char *jobq_job_fingerprint(jobq_job *job)
 {
     unsigned char sum[JOBQ__SHA256_SIZE];

@@ -7,6 +7,10 @@
  * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
  * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
  * queue's tag, a hash of the queue name (driver/queue_tag.h).
+ *
+ * A worker id looks like "web-1:4711:a1b2c3000f2e". The first six digits of its last part are the
+ * instance, a random number that all ids of a process or of a supervisor's pool share. The other
+ * six are a serial number.
  */
 #include "core/job/id.h"
 
@@ -24,8 +28,9 @@
 #include "util/rng.h"
 #include "util/str.h"
 
-enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6, SIX_DIGITS = 0xffffff };
+enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6, SIX_HEX_DIGITS_MASK = 0xffffff };
 
+/* The time and counter of this thread's latest job id. A fork changes the fork generation. */
 static _Thread_local struct {
     int64_t fork_generation, ms;
     uint32_t counter;
@@ -38,6 +43,7 @@ static void advance_counter(void)
     if (fork_generation != last.fork_generation || now > last.ms) {
         last.ms = now > last.ms ? now : last.ms;
         last.fork_generation = fork_generation;
+        /* Starting in the lower half of the range leaves room to count up. */
         last.counter = (uint32_t)(jobq__rng_u64() & ((1u << (COUNTER_BITS - 1)) - 1));
         return;
     }
@@ -91,6 +97,7 @@ void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE])
             *out = '-';
 }
 
+/* The state for worker ids. A forked child chooses a new instance, unless it is given one. */
 static struct {
     _Atomic int64_t fork_generation;
     atomic_uint instance, serial;
@@ -113,8 +120,8 @@ void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
     if (atomic_load(&process.fork_generation) != jobq__fork_generation())
         jobq__id_set_instance((uint32_t)jobq__rng_u64());
     snprintf(out, JOBQ__WORKER_ID_SIZE, "%s:%ld:%06x%06x", host, (long)getpid(),
-             atomic_load(&process.instance) & SIX_DIGITS,
-             atomic_fetch_add(&process.serial, 1) & SIX_DIGITS);
+             atomic_load(&process.instance) & SIX_HEX_DIGITS_MASK,
+             atomic_fetch_add(&process.serial, 1) & SIX_HEX_DIGITS_MASK);
 }
 
 bool jobq__id_is_this_process(const char *id, size_t n)
@@ -123,7 +130,7 @@ bool jobq__id_is_this_process(const char *id, size_t n)
     size_t prefix_n;
 
     jobq__id_new_worker(own);
-    prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
+    prefix_n = (size_t)(strrchr(own, ':') - own) + 1; /* the length of "HOST:PID:" */
     return n > prefix_n && memcmp(id, own, prefix_n) == 0;
 }
 
@@ -131,6 +138,7 @@ bool jobq__id_is_same_instance(const char *a, const char *b)
 {
     const char *a_end = strrchr(a, ':'), *b_end = strrchr(b, ':');
 
+    /* Compare "HOST:" and the six digits after the last colon. The pids may differ. */
     return a_end && b_end && strncmp(a, b, strcspn(a, ":") + 1) == 0 &&
            strncmp(a_end, b_end, strlen(":000000")) == 0;
 }
@@ -143,7 +151,8 @@ bool jobq__id_has_host(const char *id, const char *name)
     return !strchr(name, ':') && strncmp(id, host, strlen(host)) == 0 && id[strlen(host)] == ':';
 }
 
-/* A prefix never ends inside the host or the pid, or "web-1" would select web-10. */
+/* `text` matches if it is a prefix of the id, a long enough suffix, or the host's name. A prefix
+ * must include all of HOST:PID, because otherwise "web-1" would also select web-10. */
 bool jobq__id_matches_worker(const char *id, const char *text)
 {
     const char *last_colon = strrchr(id, ':');
@@ -171,10 +180,12 @@ static bool fits_uuid(const char *text, size_t offset)
     return *text == '\0';
 }
 
+/* Whether the text could be the beginning or end of a UUID, and is long enough to stand for it. */
 static bool is_short_uuid(const char *text)
 {
     const size_t n = strlen(text);
-    /* A number may be the application's id of a job that is gone, and must not match by chance. */
+    /* Text such as "123456" may be an id that the application gave to a job that no longer exists.
+     * It must be longer, so that it is unlikely to match another job's UUID by chance. */
     const size_t min_length = strspn(text, "0123456789") == n ? 8 : 6;
 
     return n >= min_length && n < UUID_LENGTH &&

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Generates job ids (monotonic UUIDv7, RFC 9562) and worker ids (host:pid:random).
+ * Generates job ids (monotonic UUIDv7, RFC 9562) and worker ids.
  *
- * The first six random digits of a worker id are its *instance*. They are the same in all ids of a
- * process, and in those of the processes that a supervisor starts for one pool. The other six count
- * up from a random number.
+ * A worker id is HOST:PID:RANDOM, such as "web-1:4711:a1b2c3000f2e". The first six digits of RANDOM
+ * are the *instance*. It is the same in all ids of a process, and of the processes that a
+ * supervisor starts for one pool, so that a request to pause or stop can address them together. The
+ * other six digits count up from a random number.
  */
 #ifndef JOBQ_CORE_JOB_ID_H
 #define JOBQ_CORE_JOB_ID_H
@@ -25,13 +26,16 @@ bool jobq__id_is_this_process(const char *id, size_t n);
 void jobq__id_set_instance(uint32_t instance);
 /* Whether two worker ids have the same host and instance. */
 bool jobq__id_is_same_instance(const char *a, const char *b);
-/* Writes a host's name as worker ids have it. Doing so again changes nothing. */
+/* Converts a host's name to the HOST of a worker id, by shortening it and replacing unusual
+ * characters. The conversion is idempotent. */
 void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE]);
 /* Whether the worker with this id is on the host `name`. */
 bool jobq__id_has_host(const char *id, const char *name);
-/* Whether `text` names the worker or its host, as jobq_filter.worker does. */
+/* Whether `text`, as typed by an operator, is the worker's id, an abbreviation of it, or its
+ * host. */
 bool jobq__id_matches_worker(const char *id, const char *text);
-/* Whether `id` is a UUID, and `text` is a short id for it (jobqueue/sys/short_id.h). */
+/* Whether `id` is a UUID, and `text` abbreviates it to its first or last characters
+ * (jobqueue/sys/short_id.h). */
 bool jobq__id_is_short_for(const char *text, const char *id);
 
 #endif

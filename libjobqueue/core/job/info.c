@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_info, a snapshot of a stored job. The header, error and history are decoded on
- * demand, so a corrupt part does not hide the other fields. jobqueue/inspect.h describes them.
+ * Implements jobq_info, a snapshot of a stored job. jobqueue/inspect.h describes its fields.
+ *
+ * The snapshot points to a record, the job as the driver has read it. All records of one read share
+ * a reference-counted page of memory. The header (the job's encoded options), result, error and
+ * history are decoded on demand, so a corrupt part does not hide the other fields. The accessors
+ * cast away `const` to keep what they decode.
+ *
+ * The body is the encoded payload, and the arguments are its named values, such as order_id=42. A
+ * record can lack the body in two ways: a listing omits a large one, and the summary that remains
+ * of a completed job (core/history.h) has only the arguments.
  */
 #include "core/job/info.h"
 
@@ -23,7 +31,8 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* This enumeration only counts the options that payload/header.h lists. */
+/* LISTED_OPTIONS is the number of options in the two lists of payload/header.h. The other
+ * enumerators exist only to count them. */
 #define INDEX(key, option, member) INDEX_OF_##option,
 #define STRING_INDEX(key, option) INDEX_OF_##option,
 enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
@@ -58,6 +67,8 @@ jobq__page *jobq__page_new(void)
 
 jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
 {
+    /* The stored group can have an internal suffix, or be an internal default. Users see
+     * neither. */
     const jobq_slice group = jobq__lane_group(record->group);
     jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
 
@@ -125,6 +136,7 @@ static jobq_info *decode_header(const jobq_info *const_info)
     return info;
 }
 
+/* Returns the id of the worker that has reserved the job, or else of the last one that ran it. */
 static jobq_slice latest_worker(const jobq_info *info)
 {
     jobq_attempt attempt;
@@ -172,6 +184,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_STATE] = record->state,
         [JOBQ_INFO_VERSION] = record->version,
         [JOBQ_INFO_PRIORITY] = record->priority,
+        /* The failed attempts, plus the current, next or successful one unless the job is dead. */
         [JOBQ_INFO_ATTEMPT] =
             record->counters.failures + record->counters.crashes + (record->state != JOBQ_DEAD),
         [JOBQ_INFO_DELIVERIES] = record->counters.deliveries,
@@ -187,10 +200,12 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_DIED_AT_MS] = record->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? record->keep_until_ms : 0,
         [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
+        /* The job is postponed because a worker had no handler for it. */
         [JOBQ_INFO_SNOOZED] =
             !is_finished && record->state != JOBQ_RESERVED &&
             (record->counters.snoozed_since_ms || record->counters.snoozed_for_ms),
         [JOBQ_INFO_CANCEL] = record->cancel,
+        /* The body is either present, omitted from a listing, or no longer stored. */
         [JOBQ_INFO_PAYLOAD_SIZE] =
             (int64_t)(record->body.n + record->omitted_bytes + record->former_bytes),
     };
@@ -254,7 +269,8 @@ int jobq_info_check(const jobq_info *info)
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
-/* Frees the buffer. Returns a copy that belongs to `info`, or an absent slice without memory. */
+/* Returns a copy of the bytes that `info` owns, or a NULL slice if out of memory. Frees the
+ * buffer. */
 static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
 {
     const jobq_slice copy =
@@ -264,8 +280,8 @@ static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
     return copy.p ? copy : (jobq_slice){0};
 }
 
-/* Without the header, it is unknown which parts of the body are sensitive. */
-static jobq_slice readable_body(const jobq_info *info)
+/* Only the header says which parts of the body are sensitive, so none may be shown without it. */
+static jobq_slice body_if_header_is_valid(const jobq_info *info)
 {
     return decode_header(info)->header_is_valid ? info->record->body : (jobq_slice){0};
 }
@@ -273,7 +289,7 @@ static jobq_slice readable_body(const jobq_info *info)
 const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, int *format_out)
 {
     jobq_info *info = decode_header(const_info);
-    const jobq_slice body = readable_body(info);
+    const jobq_slice body = body_if_header_is_valid(info);
     const bool is_redacted = info->header.sensitive.n > 0 && body.n > 0;
     jobq__buf redacted = {0};
 
@@ -290,14 +306,15 @@ const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, i
     return info->visible_body.p;
 }
 
-/* Returns the payload that has the job's arguments. A summary keeps them as a plain payload. */
+/* Returns the bytes from which to extract the job's arguments, and the header that describes them:
+ * a summary's MessagePack map with a default header, or else the job's own body and header. */
 static jobq_slice find_arguments(const jobq_info *info, const jobq__header **header_out)
 {
     static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
     const jobq_slice of_summary = info->record->arguments;
 
     *header_out = of_summary.p ? &plain : &info->header;
-    return of_summary.p ? of_summary : readable_body(info);
+    return of_summary.p ? of_summary : body_if_header_is_valid(info);
 }
 
 const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
@@ -342,6 +359,7 @@ bool jobq__info_needs_body(const jobq_info *info, const char *selector)
 
     if (info->record->omitted_bytes == 0)
         return false;
+    /* The header of a job with a large body usually has an abridged copy of the arguments. */
     copy = decode_header(info)->header.arguments;
     return !copy.p || (selector && jobq__arguments_may_lack(copy, selector));
 }
@@ -356,7 +374,7 @@ void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
 
 bool jobq__info_has_envelope(const jobq_info *info)
 {
-    return jobq__payload_has_envelope(&info->header, readable_body(info));
+    return jobq__payload_has_envelope(&info->header, body_if_header_is_valid(info));
 }
 
 /* ---- push options as strings ----------------------------------------------------------------- */
@@ -367,30 +385,31 @@ static size_t format_seconds(char *out, size_t size, int64_t ms)
     return (size_t)jobq__format(out, size, "%.15g", (double)ms / 1000);
 }
 
+/* Appends an option, and returns the buffer of OPTION_VALUE_SIZE bytes for its value. */
 static char *add_option(jobq_info *info, const char *name)
 {
-    jobq__info_option *o = &info->options[info->option_count++];
+    jobq__info_option *option = &info->options[info->option_count++];
 
-    o->name = name;
-    o->value = o->buffer;
-    return o->buffer;
+    option->name = name;
+    option->value = option->buffer;
+    return option->buffer;
 }
 
 /* Formats the value as the option's type. A keyword of a later version is shown as its number. */
 static void add_integer_option(jobq_info *info, const char *name, int64_t value)
 {
-    const jobq__option *o = jobq__conf_find_option(name);
+    const jobq__option *option = jobq__conf_find_option(name);
     char *out = add_option(info, name);
 
-    if (o->type == JOBQ__TYPE_SECONDS)
+    if (option->type == JOBQ__TYPE_SECONDS)
         format_seconds(out, OPTION_VALUE_SIZE, value);
-    else if (o->type == JOBQ__TYPE_BOOL)
+    else if (option->type == JOBQ__TYPE_BOOL)
         snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
     else
         snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
-    for (int i = 0; o->type == JOBQ__TYPE_ENUM && o->keywords[i]; i++)
+    for (int i = 0; option->type == JOBQ__TYPE_ENUM && option->keywords[i]; i++)
         if (i == value)
-            snprintf(out, OPTION_VALUE_SIZE, "%s", o->keywords[i]);
+            snprintf(out, OPTION_VALUE_SIZE, "%s", option->keywords[i]);
 }
 
 /* The tags are left out, because jobq_info_tag reports them. */
@@ -400,6 +419,7 @@ static void add_string_option(jobq_info *info, const char *name, const char *val
         info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
 }
 
+/* Formats a duration as "90", and a Unix time as "@1700000000". */
 static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
 {
     char *out = add_option(info, name);
@@ -411,21 +431,21 @@ static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, b
 
 static void add_backoff_option(jobq_info *info, const jobq__header *header)
 {
+    enum { DELAY_TEXT_MAX = 32 };
+    const int count = header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count;
     char *out = add_option(info, "backoff");
     size_t used = 0;
 
     if (header->backoff_exponential)
         used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
-    for (int i = 0;
-         i < (header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count) &&
-         used + 32 < OPTION_VALUE_SIZE;
-         i++) {
+    for (int i = 0; i < count && used + DELAY_TEXT_MAX < OPTION_VALUE_SIZE; i++) {
         if (i)
             out[used++] = ',';
         used += format_seconds(out + used, OPTION_VALUE_SIZE - used, header->backoff_ms[i]);
     }
 }
 
+/* Fills info->options on first use with the options that were set when the job was pushed. */
 static void build_options(jobq_info *info)
 {
     const jobq__header *header = &decode_header(info)->header;
@@ -486,13 +506,13 @@ static const jobq__stored_result *decode_result(const jobq_info *const_info)
 
 bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out)
 {
-    const jobq__stored_result *o = decode_result(info);
+    const jobq__stored_result *stored = decode_result(info);
 
     if (percent_out)
-        *percent_out = o->percent;
+        *percent_out = stored->percent;
     if (note_out)
-        *note_out = o->note.p;
-    return o->has_percent;
+        *note_out = stored->note.p;
+    return stored->has_percent;
 }
 
 const char *jobq_info_log(const jobq_info *info)
@@ -503,15 +523,15 @@ const char *jobq_info_log(const jobq_info *info)
 const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
                              const char **error_out)
 {
-    const jobq__stored_result *o = decode_result(info);
+    const jobq__stored_result *stored = decode_result(info);
 
     if (n_out)
-        *n_out = o->body.p ? o->body.n : 0;
+        *n_out = stored->body.p ? stored->body.n : 0;
     if (format_out)
-        *format_out = o->format;
+        *format_out = stored->format;
     if (error_out)
-        *error_out = o->error.p;
-    return o->body.p;
+        *error_out = stored->error.p;
+    return stored->body.p;
 }
 
 /* ---- error and history ----------------------------------------------------------------------- */

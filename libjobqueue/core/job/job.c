@@ -3,6 +3,12 @@
  * Accessors of a reserved job, and its settlement: ending the attempt with an outcome. Operations
  * that involve the store are delegated to the job's owner (a worker or a caller of
  * jobq_queue_reserve) through jobq__job_ops.
+ *
+ * The copy of a job that an event listener receives has no `ops`, and is read-only.
+ *
+ * A handler can be divided into steps, whose results are stored (jobqueue/steps.h). A step that
+ * must wait suspends the job: this run of the handler ends, and a later one continues. A `delay_ms`
+ * of -1 means that the handler has requested no delay, so the retry policy decides.
  */
 #include "core/job/job.h"
 
@@ -51,14 +57,15 @@ void jobq__job_release_memory(jobq_job *job)
     jobq__batch_free(&job->scratch);
 }
 
-/* A job with a newer header format waits indefinitely for a worker that can read it. */
-static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
+/* Decodes the header (the options given at push), and computes the job's effective options. */
+static void init_header_and_policy(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
 {
     int rc = jobq__header_read(job->header_bytes, &job->arena, &job->header);
 
     job->header_error = rc;
     jobq__policy_init(&job->policy, worker, handler, rc ? NULL : &job->header,
                       job->deadline_base_ms);
+    /* A job with a newer header format waits indefinitely for a worker that can read it. */
     if (rc == JOBQ_EUNSUPPORTED)
         job->policy.unknown_handler_timeout_ms = -1;
 }
@@ -86,7 +93,7 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     job->priority = record->priority;
     job->delivered_at_ms = now_ms;
     job->delivered_mono_ms = jobq__clock_mono_ms();
-    read_header(job, worker, handler);
+    init_header_and_policy(job, worker, handler);
     if (job->header.sensitive.p)
         jobq__job_add_sensitive_values(job);
     jobq__policy_apply_retention(&job->policy, record);
@@ -123,6 +130,7 @@ int64_t jobq__job_store_now(const jobq_job *job)
     return job->delivered_at_ms + jobq__clock_mono_ms() - job->delivered_mono_ms;
 }
 
+/* Returns the time until the job times out, or -1 if it has no timeout. */
 static int64_t remaining_ms(const jobq_job *job)
 {
     const int64_t since_ms =
@@ -156,6 +164,7 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
     case JOBQ_JOB_PRIORITY:
         return job->priority;
     case JOBQ_JOB_RENEWED:
+        /* A manual retry or a push that replaces the job restarts its deadlines. */
         return job->deadline_base_ms > job->enqueued_at_ms;
     case JOBQ_JOB_ENQUEUED_AT_MS:
         return job->enqueued_at_ms;
@@ -193,6 +202,7 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 
 /* ---- the error ------------------------------------------------------------------------------- */
 
+/* Returns a copy with unprintable bytes escaped, truncated to `max` bytes. */
 static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
 {
     static const char fallback[] = "the error could not be stored.";
@@ -212,10 +222,13 @@ jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
     return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
 }
 
+/* Registers a sensitive value of the payload, so that errors and logs show "***" instead. Returns
+ * false if the caller should stop adding values; one that is only skipped returns true. */
 bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
 {
     /* Masking a value such as "en" would make every stack trace unreadable. The upper bounds keep a
-     * large payload from displacing revealed secrets. */
+     * large payload from pushing decrypted secrets out of the process's limited list
+     * (secrets.h). */
     enum { MIN_BYTES = 4, MAX_BYTES = 8192, MAX_VALUES = 256 };
 
     if (!job || job->hidden_value_count == MAX_VALUES)
@@ -308,12 +321,14 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     return 0;
 }
 
-/* A suspension replaces whatever the handler does afterwards, and nothing else suspends a job. */
-static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
+/* Corrects the outcome, delay and error that the handler reports, according to what happened during
+ * the run. In particular, a job that a step has suspended stays suspended, even if the handler then
+ * returns or throws. */
+static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
 
-    if (job->must_fail)
+    if (job->must_fail) /* jobq__job_apply_cause has set the outcome already */
         return;
     if (job->suspended) {
         const int64_t left_ms =
@@ -323,11 +338,12 @@ static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
         *delay_ms = left_ms > 0 ? left_ms : 0;
         job->job_error = job->suspension_error;
     } else if (*outcome == JOBQ_OUTCOME_RELEASED && job->is_throttled) {
-        *outcome = JOBQ_OUTCOME_THROTTLED;
+        *outcome = JOBQ_OUTCOME_THROTTLED; /* a release that max_releases does not count */
     } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
         *outcome = JOBQ_OUTCOME_FAILED;
         jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
     } else if (job->running_step && jobq__outcome_interrupts_step(*outcome)) {
+        /* The run was cut short inside a step, so that step's backoff applies. */
         *delay_ms = job->step_backoff_ms;
         job->job_error.where = jobq__slice_text(job->running_step);
         if (!job->job_error.message.p)
@@ -337,7 +353,6 @@ static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
     }
 }
 
-/* Recording the outcome makes it survive the death of a child process. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
 {
     if (job->suspended)
@@ -345,12 +360,14 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     job->suspended = true;
     job->suspended_mono_us = jobq__clock_mono_us();
     job->suspended_for_ms = delay_ms;
+    /* If this process dies before it settles the job, that must not count as a crash. */
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
 }
 
 void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
                              jobq__job_error error)
 {
+    /* `suspended` ends the run, and `must_fail` turns that suspension into a failure. */
     job->suspended = job->must_fail = true;
     job->forced_outcome = (uint8_t)outcome;
     job->forced_reason = reason;
@@ -379,6 +396,8 @@ bool jobq_job_is_suspended(const jobq_job *job)
     return job && job->suspended;
 }
 
+/* Tells the worker which outcome to use if this process dies before jobq_job_settle. Nothing is
+ * written to the store. */
 int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
@@ -388,8 +407,10 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
     jobq__job_apply_cause(job, &outcome);
-    apply_steps(job, &outcome, &delay_ms);
-    if (!jobq__job_revision(job, outcome).p) /* a revision would be lost with this process */
+    override_outcome(job, &outcome, &delay_ms);
+    /* A revision (a new payload for the retry) exists only in this process. The outcome must not be
+     * applied without it. */
+    if (!jobq__job_revision(job, outcome).p)
         job->ops->record_outcome(job, outcome, delay_ms);
     return 0;
 }
@@ -404,7 +425,7 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return rc;
     job->handler_outcome = outcome;
     jobq__job_apply_cause(job, &outcome);
-    apply_steps(job, &outcome, &delay_ms);
+    override_outcome(job, &outcome, &delay_ms);
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
         job->settled = true;
@@ -485,6 +506,9 @@ int jobq__job_interruption(const jobq_job *job)
                                                      : JOBQ_INTERRUPT_NONE;
 }
 
+/* Returns the real outcome of a handler that has ended with `outcome`. A handler that was
+ * suspended, timed out or stopped has not finished its work, even if it caught the exception and
+ * returned. */
 jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
     const int interruption = jobq__job_interruption(job);

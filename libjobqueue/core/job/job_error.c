@@ -17,7 +17,7 @@
 #include "util/str.h"
 
 enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 }; /* in bytes */
-enum { STR_32_HEADER = 5 };
+enum { STR_32_HEADER = 5 };                                  /* the type byte and a 32-bit length */
 
 /* A pre-encoded error for use when memory runs out. */
 static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of 30 bytes */
@@ -44,6 +44,7 @@ size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+/* Appends the text as a sanitized string of at most `max` bytes, or nil if text.p is NULL. */
 static void put_string(jobq__buf *out, jobq_slice text, size_t max)
 {
     size_t at = out->n, n;
@@ -62,11 +63,11 @@ static void put_string(jobq__buf *out, jobq_slice text, size_t max)
     out->n = at + STR_32_HEADER + n;
 }
 
-static char *write_int64(char *at, int64_t ms)
+static char *write_int64(char *at, int64_t value)
 {
     *at++ = '\xd3'; /* int 64 */
     for (int i = 0; i < 8; i++)
-        *at++ = (char)((uint64_t)ms >> (56 - 8 * i));
+        *at++ = (char)((uint64_t)value >> (56 - 8 * i));
     return at;
 }
 
@@ -104,8 +105,10 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out)
     return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
 }
 
-/* A PHP application's frames lie between those of its framework and its libraries. This keeps them,
- * and the first few others. */
+/* Shortens a PHP stack trace by replacing the frames in /vendor/ with "[...]". Plain truncation
+ * would lose the application's frames, which are in the middle. The first lines, up to an eighth of
+ * the size limit, are always kept. The result points into `out`, or is `trace` if memory runs
+ * out. */
 static jobq_slice omit_vendor_frames(jobq_slice trace, jobq__buf *out)
 {
     const char *line = trace.p, *const end = line + trace.n;
@@ -177,7 +180,8 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
         jobq__buf_reset(out);
 }
 
-/* Encodes a history entry in two MessagePack fragments, which surround the worker id:
+/* Prepares the history entry for jobs that are requeued because their worker's lease has expired.
+ * Only the driver knows that worker's id, which it inserts between two MessagePack fragments:
  * - head: the header of a list of 6, the start and end times (both rescued_at_ms, as int 64), and
  *   the str 8 tag of the worker id.
  * - tail: the outcome "lease_lost" (fixstr), nil for the class, and the message (str 8). */
@@ -223,14 +227,17 @@ static bool read_string(jobq_reader *reader, jobq__arena *arena, jobq_slice *out
     return out->p != NULL;
 }
 
-static int64_t read_quantity(jobq_reader *reader)
+/* Reads a CPU time or a memory size in KB. Returns 0 (unknown) if it is missing, negative, or so
+ * large that converting it to bytes would overflow. */
+static int64_t read_usage_value(jobq_reader *reader)
 {
     int64_t value;
 
     return read_int(reader, &value) && value > 0 && value < INT64_MAX / 1024 ? value : 0;
 }
 
-/* Reads the values after the message. One that is missing or has another type is unknown. */
+/* Reads the optional fields of a history entry, which begin with the trace. Returns false only if
+ * the trace is malformed. Any other field stays 0 if it is missing or has the wrong type. */
 static bool read_details(jobq_reader *reader, jobq__arena *arena, jobq__history_entry *entry)
 {
     jobq_token token;
@@ -239,8 +246,8 @@ static bool read_details(jobq_reader *reader, jobq__arena *arena, jobq__history_
         return false;
     if (jobq_reader_next(reader, &token) == 1)
         entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
-    entry->usage.cpu_us = read_quantity(reader);
-    entry->usage.peak_kb = read_quantity(reader);
+    entry->usage.cpu_us = read_usage_value(reader);
+    entry->usage.peak_kb = read_usage_value(reader);
     if (read_string(reader, arena, &entry->log.text))
         read_int(reader, &entry->log.dropped);
     return true;
@@ -258,7 +265,8 @@ static size_t open_list(jobq_reader *reader, jobq_slice bytes)
                : 0;
 }
 
-/* Skips the values of a later version. Returns whether the whole list was valid. */
+/* Skips any values that a later version has appended, and releases the reader. Returns true if both
+ * the values so far (`is_valid`) and the rest are well-formed. */
 static bool close_list(jobq_reader *reader, bool is_valid)
 {
     int rc = 1;

@@ -32,13 +32,14 @@ enum {
 };
 
 typedef struct {
-    jobq_slice class_name, message, where, trace; /* absent = unknown */
+    jobq_slice class_name, message, where, trace; /* a NULL pointer means unknown */
 } jobq__job_error;
 
+/* One attempt in a job's history. */
 typedef struct {
     int64_t started_at_ms, ended_at_ms;
     jobq_slice worker, outcome, class_name, message;
-    bool had_concurrent_jobs;
+    bool had_concurrent_jobs; /* `shared` in the format above */
     jobq_slice trace;
     jobq_usage usage;
     jobq__job_log log;

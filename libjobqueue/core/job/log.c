@@ -18,8 +18,9 @@
 #include "core/job/secrets.h"
 #include "util/alloc.h"
 
-/* The ring has JOBQ__JOB_LOG_MAX spare bytes. The writer may use half of them during a read, which
- * leaves room for a message that byte_count does not include yet. */
+/* The ring is twice as large as the part that a reader copies, so the writer can add
+ * JOBQ__JOB_LOG_MAX bytes before it overwrites that part. Only half of this is allowed, because the
+ * writer may also be in the middle of a message that byte_count does not include yet. */
 enum { MAX_ADVANCE_DURING_READ = JOBQ__JOB_LOG_MAX / 2 };
 
 /* Returns NULL if the job keeps no log, or if memory runs out. */

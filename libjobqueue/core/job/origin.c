@@ -3,8 +3,9 @@
  * Lets a request to erase the jobs with an argument, such as user_id=42, also find the jobs that
  * derive from them, such as the later jobs of a Laravel chain.
  *
- * A derived job has the context entry "$origin", with the id of the job that it derives from and a
- * hash of each of that job's own and inherited arguments:
+ * A job's context is a map of strings that is stored with it. In a derived job, the key "$origin"
+ * has the id of the job that it derives from, and a hash of each of that job's own and inherited
+ * arguments:
  *
  *     ID HASH HASH ...
  *
@@ -33,6 +34,7 @@ jobq_slice jobq__context_find(const jobq__header *header, const char *key)
     return jobq__slice(NULL, 0);
 }
 
+/* Copies the entries that relate a job to other jobs, which are kept after it is deleted. */
 size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX])
 {
     static const char *const keys[JOBQ__KEPT_CONTEXT_MAX] = {
@@ -69,6 +71,8 @@ static const char *hash_at(jobq_slice origin, size_t i)
     return offset + HASH_DIGITS <= origin.n ? (const char *)origin.p + offset : NULL;
 }
 
+/* A callback for jobq__arguments_each: stops at the argument whose name matches the name part of a
+ * HASH. `hash` is a `const char **`. */
 static int has_name_of_hash(void *hash, jobq_slice name, jobq_slice value)
 {
     char own[HASH_DIGITS + 1];
@@ -77,11 +81,14 @@ static int has_name_of_hash(void *hash, jobq_slice name, jobq_slice value)
     return memcmp(own, *(const char **)hash, NAME_DIGITS) == 0;
 }
 
+/* Whether the job's own `arguments` include one with the name of the inherited `hash`. */
 static bool is_overridden(const char *hash, jobq_slice arguments)
 {
     return jobq__arguments_each(arguments, has_name_of_hash, &hash);
 }
 
+/* A callback for jobq__arguments_each: appends an argument's HASH to the buffer `out`. Only strings
+ * and integers have a `value`. */
 static int write_hash(void *out, jobq_slice name, jobq_slice value)
 {
     char hash[HASH_DIGITS + 1];
@@ -113,6 +120,7 @@ void jobq__origin_write(jobq__buf *out, jobq_slice id, const jobq__header *heade
 bool jobq__origin_has_argument(jobq_slice origin, jobq_slice arguments, jobq_slice name,
                                jobq_slice value)
 {
+    /* Without a name, any argument with this value matches, so the name's digits are skipped. */
     const size_t start = name.p ? 0 : NAME_DIGITS;
     char wanted[HASH_DIGITS + 1];
     const char *hash;

@@ -14,16 +14,17 @@
 #include "payload/header.h"
 
 #define JOBQ__CONTEXT_ORIGIN "$origin"
-#define JOBQ__CONTEXT_CHORD "$chord"
-#define JOBQ__CONTEXT_ERASER "$eraser"
-#define JOBQ__CONTEXT_CONTAINER "$container"
-#define JOBQ__CONTEXT_RERUN_OF "$rerun_of" /* only links a rerun to its job */
+#define JOBQ__CONTEXT_CHORD "$chord"         /* the Celery chord that waits for the job */
+#define JOBQ__CONTEXT_ERASER "$eraser"       /* the framework that must help to erase the job */
+#define JOBQ__CONTEXT_CONTAINER "$container" /* the job only runs or pushes jobs in its payload */
+#define JOBQ__CONTEXT_RERUN_OF "$rerun_of"   /* the job that this one repeats; not for erasure */
 
 enum { JOBQ__KEPT_CONTEXT_MAX = 4 };
 
-/* Returns the value of a context entry, which is absent if there is none. */
+/* Returns the value of a context entry. It is absent (a NULL slice) if there is none. */
 jobq_slice jobq__context_find(const jobq__header *header, const char *key);
-/* Copies the entries that outlive the job in its summary and its flow. Returns their number. */
+/* Copies the entries with the keys above, except "$container", and returns their number. They are
+ * kept after the job is deleted: in the history of completed jobs, and with a result in a flow. */
 size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX]);
 
 /* Appends the "$origin" of the jobs that derive from the job with this id, header and body. */

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a job's progress and result as the MessagePack list [percent, note, format,
- * result, error]. result.h describes the fields.
+ * Encodes and decodes a job's progress and result as a MessagePack list. It has three forms:
+ *
+ *     [percent, note, format, result, error]
+ *     [percent, note, format, result, error, log]
+ *     [percent, note, format, result, error, name, run_ms, description]
+ *
+ * The second is the progress of a running job that has logged something. The third is for a job of
+ * a flow (a chain, batch or graph), whose result outlives it. The type of the sixth value tells
+ * them apart: a log is binary, and a name is a string. result.h describes the fields.
  */
 #include "core/job/result.h"
 
@@ -10,6 +17,7 @@
 #include <string.h>
 
 enum { FIELD_COUNT = 5, FLOW_FIELD_COUNT = 8 };
+/* MessagePack type bytes. */
 enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, INT_64 = 0xd3, STR_32 = 0xdb };
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -57,7 +65,7 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
     jobq__buf_addc(out, (char)(FIXARRAY | field_count));
     put_percent(out, result);
     put_slice(out, STR_32, result->note);
-    jobq__buf_addc(out, (char)result->format);
+    jobq__buf_addc(out, (char)result->format); /* a small integer is its own encoding */
     put_slice(out, BIN_32, result->body);
     put_slice(out, STR_32, result->error);
     if (result->name.p) {
@@ -78,9 +86,9 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
 typedef struct {
     jobq__arena *arena;
     bool is_out_of_memory;
-} string_store;
+} string_copier;
 
-static jobq_slice copy_text(string_store *strings, const jobq_token *token)
+static jobq_slice copy_text(string_copier *strings, const jobq_token *token)
 {
     const jobq_slice copy = jobq__arena_slice(strings->arena, token->as.text.p, token->as.text.n);
 
@@ -88,16 +96,16 @@ static jobq_slice copy_text(string_store *strings, const jobq_token *token)
     return copy;
 }
 
-static bool read_value(jobq_reader *reader, jobq_kind kind, jobq_token *token)
+static bool read_kind_or_nil(jobq_reader *reader, jobq_kind kind, jobq_token *token)
 {
     return jobq_reader_next(reader, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
 }
 
-static bool read_slice(jobq_reader *reader, jobq_kind kind, string_store *strings, jobq_slice *out)
+static bool read_slice(jobq_reader *reader, jobq_kind kind, string_copier *strings, jobq_slice *out)
 {
     jobq_token token;
 
-    if (!read_value(reader, kind, &token))
+    if (!read_kind_or_nil(reader, kind, &token))
         return false;
     if (token.kind == JOBQ_NIL)
         return true;
@@ -106,7 +114,7 @@ static bool read_slice(jobq_reader *reader, jobq_kind kind, string_store *string
 }
 
 /* Reads the remaining values, and ignores those that it does not know. */
-static bool read_appended(jobq_reader *reader, string_store *strings, jobq__stored_result *out)
+static bool read_appended(jobq_reader *reader, string_copier *strings, jobq__stored_result *out)
 {
     enum { NAME_OR_LOG, RUN_MS, DESCRIPTION };
     jobq_token token;
@@ -124,14 +132,14 @@ static bool read_appended(jobq_reader *reader, string_store *strings, jobq__stor
     return rc == 0;
 }
 
-static bool read_fields(jobq_reader *reader, string_store *strings, jobq__stored_result *out)
+static bool read_fields(jobq_reader *reader, string_copier *strings, jobq__stored_result *out)
 {
     jobq_token token;
 
     if (jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_LIST ||
         token.as.count < FIELD_COUNT)
         return false;
-    if (!read_value(reader, JOBQ_DOUBLE, &token))
+    if (!read_kind_or_nil(reader, JOBQ_DOUBLE, &token))
         return false;
     out->has_percent = token.kind == JOBQ_DOUBLE;
     out->percent = out->has_percent ? token.as.number : 0;
@@ -149,14 +157,15 @@ static bool read_fields(jobq_reader *reader, string_store *strings, jobq__stored
 int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_reader *reader = bytes.p ? jobq_reader_new() : NULL;
-    string_store strings = {.arena = arena, .is_out_of_memory = bytes.p && !reader};
+    string_copier strings = {.arena = arena, .is_out_of_memory = bytes.p && !reader};
     jobq__stored_result result = {0};
     bool ok;
 
     if (reader)
         jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     ok = reader && read_fields(reader, &strings, &result);
-    if (reader && !ok) /* a reader repeats its error */
+    /* A reader that has failed returns the same error again, which tells whether memory ran out. */
+    if (reader && !ok)
         strings.is_out_of_memory |= jobq_reader_next(reader, &(jobq_token){0}) == JOBQ_ENOMEM;
     jobq_reader_free(reader);
     *out = ok ? result : (jobq__stored_result){0};

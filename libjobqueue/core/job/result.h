@@ -5,10 +5,13 @@
  *     msgpack list [percent | nil, note | nil, format, result | nil, error | nil]
  *
  * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
- * (JOBQ_FORMAT_*). `error` says why the result could not be stored. A job of a flow appends its
- * name, its run time in ms and its description (description.h), which the flow keeps after the job
- * is deleted. Progress may instead append the log of the current run, as binary data. Later
- * versions may append further values.
+ * (JOBQ_FORMAT_*). `error` says why the result could not be stored. One of these may follow:
+ *
+ *  - The job's name, its run time in ms and its description (description.h), if the job is in a
+ *    flow (a chain, batch or graph). The flow keeps them after the job is deleted.
+ *  - The log of a job that is still running, as binary data.
+ *
+ * Later versions may append further values. Below, a slice is absent if its pointer is NULL.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H
@@ -42,7 +45,7 @@ bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored
 /* The same, but returns 0, JOBQ_EPAYLOAD or JOBQ_ENOMEM. It sets no error message. */
 int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
 
-/* Takes the place of the result of a member that was deleted because its flow was stopped. It is
+/* Takes the place of the result of a job that was deleted because its flow was stopped. It is
  * not a valid encoding, so no handler can produce it. */
 #define JOBQ__RESULT_OF_SKIPPED "skipped"
 

@@ -5,11 +5,16 @@
  *
  *     outcome      how an attempt ended, such as "timed out"
  *     disposition  the decision that follows from it, such as "retry in 10 s"
+ *     settlement   the store write that applies the disposition
  *     snooze       postponing a job because this worker has no handler for it
- *     stall        a delivery whose lease was lost before the job was known to have started
- *     suspension   a job with steps (jobqueue/steps.h) stops to wait, and continues in a later run
+ *     revision     a new payload that a framework gives to the retry; it adds one try
+ *     step         a part of a handler that has a stored result and its own tries
+ *     suspension   a job stops at a step to wait, and a later run continues the same attempt
+ *     stall        a delivery that was cut short without using a try of the job
  *
- * A job with steps also uses `stalls` to tell its next run that a step was interrupted.
+ * A stall happens when a lease is lost before the job is known to have started, or when a step is
+ * interrupted. Nothing is stored when a step begins its first try, so `stalls > 0` is also how the
+ * next run learns that this try was used.
  */
 #include "core/job/retry.h"
 
@@ -56,9 +61,11 @@ bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *sett
 {
     if (outcome == JOBQ_OUTCOME_UNSTARTED)
         return false;
+    /* A completed job needs an entry only if it is kept with its details. */
     if (outcome == JOBQ_OUTCOME_DONE ||
         (outcome == JOBQ_OUTCOME_TIMED_OUT && settlement->op == JOBQ_OP_DONE))
         return settlement->keep_ms > 0 && !settlement->keep_tombstone;
+    /* Snoozes and suspensions can repeat often, and are recorded only if they end the job. */
     if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
     if (outcome == JOBQ_OUTCOME_SUSPENDED)
@@ -151,7 +158,7 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
 
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
 {
-    policy->has_attachments = record->has_attachments;
+    policy->has_attachments = record->has_attachments; /* stored steps or signals */
     policy->tracked = record->tracked;
     policy->dedup_ms = record->dedup_ms;
     if (policy->tracked)
@@ -179,18 +186,20 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
     if (header)
         apply_push_options(policy, header, deadline_base_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
-        policy->tries = 0;
+        policy->tries = 0; /* unlimited: only the deadline applies */
     if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
-        policy->tries += header->extra_tries;
+        policy->tries += header->extra_tries; /* one for each revision */
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
+/* A limit of 0 means unlimited. */
 static bool reached(int64_t limit, int64_t count)
 {
     return limit > 0 && count >= limit;
 }
 
+/* A time of 0 means never. */
 static bool is_past(int64_t at_ms, int64_t now_ms)
 {
     return at_ms != 0 && now_ms >= at_ms;
@@ -198,8 +207,8 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
 
 /* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
  * last attempt determines the reason, whichever limit was reached. */
-static int reached_limit(const jobq__policy *policy, const jobq_counters *counters,
-                         jobq_outcome last, int64_t now_ms)
+static int reason_if_limit_reached(const jobq__policy *policy, const jobq_counters *counters,
+                                   jobq_outcome last, int64_t now_ms)
 {
     bool out_of_tries = reached(policy->tries, counters->failures + counters->crashes),
          past_deadline = is_past(policy->retry_until_at_ms, now_ms);
@@ -226,13 +235,15 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     }
     if (!started) /* retry_until does not apply to the first attempt */
         return JOBQ__START_RUN;
-    if (counters->suspensions) /* it may continue an attempt; see enforce_deadline */
+    /* This start may continue a suspended attempt, which retry_until must not end. No deadline has
+     * passed at time 0. reject_late_retry applies the deadline to such jobs instead. */
+    if (counters->suspensions)
         now_ms = 0;
     /* Limits are normally enforced when an attempt ends. This check catches crashes that the store
      * counted when it requeued a dead worker's jobs, and limits that have been lowered since. */
     if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
         last = JOBQ_OUTCOME_CRASHED;
-    reason = reached_limit(policy, counters, last, now_ms);
+    reason = reason_if_limit_reached(policy, counters, last, now_ms);
     if (reason == JOBQ__REASON_NONE)
         return JOBQ__START_RUN;
     *reason_out = reason;
@@ -250,8 +261,8 @@ static void set_done(const jobq__policy *policy, jobq__disposition *out)
     out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
 }
 
-/* A finite keep_dead is extended so that the job is kept at least as long as its options
- * idempotent_for and track require. */
+/* Makes the job dead. Its retention, keep_dead, is extended to what the options idempotent_for and
+ * track require, unless it is 0 (forever). */
 static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DEAD;
@@ -274,6 +285,8 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_de
     return disposition.keep_ms;
 }
 
+/* Builds the disposition of a job that jobq__retry_may_start has refused. With on_expire=drop, an
+ * expired job is removed like a completed one instead of becoming dead. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out)
 {
@@ -293,6 +306,8 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
     return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
+/* Whether the worker must store the start before it calls the handler. If a worker dies, only a
+ * stored start counts as a crash. The extra write is made when that count matters. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;
@@ -325,7 +340,9 @@ static void schedule_retry(decision *d, int64_t delay_ms)
     d->out->delay_ms = delay_ms < JOBQ__TEN_YEARS_MS ? delay_ms : JOBQ__TEN_YEARS_MS;
 }
 
-/* A run that was released or suspended may not have reached the step that a stall interrupted. */
+/* Both counters count consecutive events, so any other end of a run resets them. A release or
+ * suspension keeps `stalls`: the run may have ended before it reached the interrupted step, which
+ * must still learn that it has used a try. */
 static void reset_stalls_and_snoozes(decision *d)
 {
     if (!jobq__outcome_is_release(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
@@ -334,9 +351,11 @@ static void reset_stalls_and_snoozes(decision *d)
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
 
+/* Marks the job dead if it has reached a limit. Otherwise retries it after the delay that the
+ * handler has requested, or else after the backoff for this number of failures. */
 static void retry_or_mark_dead(decision *d, int64_t failures)
 {
-    int reason = reached_limit(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
+    int reason = reason_if_limit_reached(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
 
     if (reason && !d->end->is_revised) /* a revision adds a try */
         mark_dead(d, reason);
@@ -347,7 +366,9 @@ static void retry_or_mark_dead(decision *d, int64_t failures)
                                                    d->policy->jitter, d->random));
 }
 
-static bool was_attempted(const decision *d)
+/* False if a framework has failed the job without running it, because of an earlier attempt that is
+ * already counted (cause.c). */
+static bool counts_as_attempt(const decision *d)
 {
     return d->end->cause.kind != JOBQ__CAUSE_EARLIER_ATTEMPT;
 }
@@ -358,16 +379,17 @@ static void decide_done(decision *d)
     set_done(d->policy, d->out);
 }
 
-/* Nothing is stored when a step begins its first try, so only `stalls` tells the next run that this
- * try was used. It is set if this run failed inside a step. It stays set if the run may have failed
- * before it reached the step in which an earlier run was interrupted. */
+/* Counts a failure. `stalls` becomes 1 if the next run must know that a step has used a try: this
+ * run failed inside a step, or it may have failed before reaching a step that was interrupted
+ * earlier. */
 static void decide_failure(decision *d)
 {
     const jobq_counters before = d->out->counters;
+    const bool had_interrupted_step = before.stalls > 0 && before.suspensions > 0;
 
     reset_stalls_and_snoozes(d);
-    d->out->counters.stalls = d->end->in_step || (before.stalls > 0 && before.suspensions > 0);
-    d->out->counters.failures += was_attempted(d);
+    d->out->counters.stalls = d->end->in_step || had_interrupted_step;
+    d->out->counters.failures += counts_as_attempt(d);
     retry_or_mark_dead(d, d->out->counters.failures);
 }
 
@@ -399,7 +421,7 @@ static void decide_stall(decision *d)
 static void decide_release(decision *d)
 {
     reset_stalls_and_snoozes(d);
-    d->out->counters.releases += d->end->outcome == JOBQ_OUTCOME_RELEASED;
+    d->out->counters.releases += d->end->outcome == JOBQ_OUTCOME_RELEASED; /* not if throttled */
     if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
         mark_dead(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else
@@ -410,10 +432,11 @@ static void decide_suspension(decision *d)
 {
     reset_stalls_and_snoozes(d);
     d->out->counters.suspensions++;
-    d->out->awaits = true;
+    d->out->awaits = true; /* a signal or the end of child jobs may end the delay early */
     schedule_retry(d, d->end->delay_ms);
 }
 
+/* A timeout, crash, exit or shutdown inside a step uses a try of that step, and none of the job. */
 static void decide_interrupted_step(decision *d)
 {
     reset_stalls_and_snoozes(d);
@@ -421,9 +444,11 @@ static void decide_interrupted_step(decision *d)
     schedule_retry(d, d->end->outcome == JOBQ_OUTCOME_STOPPED ? 0 : d->end->delay_ms);
 }
 
-/* retry_until does not end an attempt that continues after a suspension. The counters do not show
- * whether a start is such a continuation, so a retry that would start too late is refused here. */
-static void enforce_deadline(decision *d)
+/* Applies retry_until to a job that has ever been suspended: marks it dead if the retry that was
+ * just decided would start after the deadline. Other jobs are checked when they start. That is not
+ * possible here, because the counters do not tell a retry from the continuation of a suspended
+ * attempt, which may run after the deadline. */
+static void reject_late_retry(decision *d)
 {
     const jobq__disposition *out = d->out;
     const bool is_retry = out->op == JOBQ_OP_RETRY && !out->awaits;
@@ -442,7 +467,7 @@ static void decide_requeue(decision *d)
 }
 
 /* These outcomes are never retried. They count as a failure if the handler ran. */
-static void decide_final(decision *d)
+static void decide_permanent_failure(decision *d)
 {
     static const uint8_t reason[JOBQ_OUTCOMES] = {
         [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
@@ -451,14 +476,16 @@ static void decide_final(decision *d)
     };
 
     reset_stalls_and_snoozes(d);
-    d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && was_attempted(d);
+    d->out->counters.failures +=
+        d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && counts_as_attempt(d);
+    /* A framework that has marked another cause has also reported the failure itself. */
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
 
 /* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
  * unknown_handler_timeout. That timeout does not run while another live worker has the handler. */
-static void decide_unknown(decision *d)
+static void decide_missing_handler(decision *d)
 {
     jobq_counters *counters = &d->out->counters;
     const int64_t elapsed =
@@ -466,6 +493,7 @@ static void decide_unknown(decision *d)
         (counters->snoozed_since_ms ? d->now_ms - counters->snoozed_since_ms : 0);
 
     if (d->end->handler_exists_elsewhere) {
+        /* Pause the timeout, and remember how much of it has elapsed. */
         counters->snoozed_since_ms = 0;
         counters->snoozed_for_ms =
             elapsed > 0 ? elapsed : 1; /* so that the job is shown as snoozed */
@@ -496,11 +524,11 @@ static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_OUTCOME_THROTTLED] = decide_release,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_failure,
     [JOBQ_OUTCOME_STOPPED] = decide_requeue,
-    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = decide_final,
-    [JOBQ_OUTCOME_NOT_RETRYABLE] = decide_final,
-    [JOBQ_OUTCOME_UNDECODABLE] = decide_final,
-    [JOBQ_OUTCOME_UNKNOWN_NAME] = decide_unknown,
-    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = decide_unknown,
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = decide_permanent_failure,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = decide_permanent_failure,
+    [JOBQ_OUTCOME_UNDECODABLE] = decide_permanent_failure,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = decide_missing_handler,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = decide_missing_handler,
     [JOBQ_OUTCOME_UNSTARTED] = decide_requeue,
     [JOBQ_OUTCOME_SUSPENDED] = decide_suspension,
 };
@@ -517,12 +545,13 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
         decide_interrupted_step(&d);
     } else if ((unsigned)end->outcome < JOBQ_OUTCOMES) {
         deciders[end->outcome](&d);
-        enforce_deadline(&d);
+        reject_late_retry(&d);
     } else {
         decide_requeue(&d);
     }
-    /* Only a retry stores a revision. The store then delivers a cancelled job again at once, and
-     * it is cancelled before it starts. */
+    /* A cancelled job becomes dead unless it has completed. A job with a revision is retried first,
+     * because only a retry stores the new payload. The store delivers it again at once, and it is
+     * then cancelled before it starts. */
     if (end->cancelled && out->op != JOBQ_OP_DONE && !end->is_revised)
         mark_dead(&d, JOBQ__REASON_CANCELLED);
 }

@@ -2,6 +2,16 @@
  *
  * The retry policy, which decides whether a job is completed, retried, requeued or dead. The
  * functions are pure: the time and random numbers are passed as arguments.
+ *
+ *     outcome     how an attempt ended, such as "timed out"
+ *     settlement  the store write that applies the policy's decision
+ *     header      the options that the job was pushed with
+ *     flow        a chain, batch or graph of jobs
+ *     run         one call of the handler
+ *     step        a part of a handler that has a stored result and its own tries
+ *     suspension  a run ends because a step must wait, and a later run continues the attempt
+ *     undo        a function that reverses a step (a compensation); undos get a run of their own
+ *     stall       a delivery that was cut short without using a try of the job
  */
 #ifndef JOBQ_CORE_JOB_RETRY_H
 #define JOBQ_CORE_JOB_RETRY_H
@@ -44,13 +54,14 @@ typedef struct {
     int64_t keep_dead_ms; /* 0 = forever */
     int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
-    bool fail_on_timeout, drop_expired, tries_given;
+    bool fail_on_timeout, drop_expired;
+    bool tries_given;            /* `tries` was set explicitly */
     bool tracked, until_started; /* the options track and unique_scope=until_started */
     bool in_flow;                /* the flow needs the result, even if the job is not retained */
     bool error_class_only;       /* the option errors=class */
     bool keeps_log;              /* the option job_log, unless errors=class */
-    bool has_attachments;        /* the job may have steps from an earlier run */
-    bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
+    bool has_attachments;        /* the store may have steps or signals for the job */
+    bool unresolved;             /* the handler's options are not known yet, and so not applied */
     jobq__backoff backoff;
     double jitter;
 } jobq__policy;
@@ -64,43 +75,47 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
 /* Applies the options of a step, which may be NULL, to a copy of its job's policy. */
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
-/* Applies what is not in the header: the options track and idempotent_for, and has_attachments. */
+/* Applies what the store keeps outside the header: the options track and idempotent_for, which
+ * extend the job's retention, and has_attachments. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
-/* What really ended an attempt whose outcome the handler has chosen (cause.c). */
+/* What really ended an attempt. A framework with its own retry rules may report a plain failure
+ * although the cause was another (cause.c). */
 enum {
     JOBQ__CAUSE_OUTCOME,        /* what the outcome says */
-    JOBQ__CAUSE_TIMEOUT,        /* see jobq_job_mark_timed_out */
-    JOBQ__CAUSE_EARLIER_ATTEMPT /* see jobq_job_mark_not_attempted */
+    JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
+    JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
 };
 typedef struct {
     uint8_t kind;    /* JOBQ__CAUSE_* */
-    uint8_t reason;  /* replaces the reason of a job that the handler fails; 0 = none */
-    bool gives_up;   /* see jobq_job_give_up */
-    bool began_step; /* in a run that continued the job instead of undoing it */
+    uint8_t reason;  /* overrides the JOBQ__REASON_* if the handler fails the job; 0 = none */
+    bool gives_up;   /* the handler has called fail(), or not caught a step's failure */
+    bool began_step; /* this run has begun a step; never set in a run for undos */
 } jobq__cause;
 
-/* A disposition: the policy's decision on what happens to the job next. */
+/* A disposition: the policy's decision on what happens to the job next. A prefix such as DEAD names
+ * the `op` to which a field applies. */
 typedef struct {
     uint8_t op, reason;      /* JOBQ_OP_*, JOBQ__REASON_* */
     uint8_t cause;           /* JOBQ__CAUSE_* */
-    bool omits_failure_hook; /* DEAD: a framework has reported the failure already */
+    bool omits_failure_hook; /* DEAD: skip the `failed` callback; a framework has done its work */
     int64_t delay_ms, keep_ms;
     bool keep_tombstone;    /* keep only the job's id, for deduplication */
     bool awaits;            /* RETRY: a signal or the end of child jobs ends the delay */
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
-    bool leaves_undos;      /* DEAD: the job has pending undos */
-    bool begins_undos;      /* RETRY: the job has given up or was cancelled */
-    jobq_slice lane;        /* BLOCK: the job's new lane; absent = unchanged */
+    bool leaves_undos;      /* DEAD: some steps have not been undone */
+    bool begins_undos;      /* RETRY: the next run undoes the failed or cancelled job */
+    jobq_slice lane;        /* BLOCK: the list of blocked jobs to move to; NULL = unchanged */
 } jobq__disposition;
 
 /* Returns the outcome that the history, the metrics and the log show. */
 static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
                                                    const jobq__disposition *disposition)
 {
-    /* The failure or cancellation is reported once, by the run that ends the job. */
+    /* The later run that performs the undos reports the failure or cancellation. This run appears
+     * as a suspension, so that it is not reported twice. */
     if (disposition->begins_undos &&
         (outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
          outcome == JOBQ_OUTCOME_STOPPED))
@@ -145,19 +160,20 @@ static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 }
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
-/* Forgets the runs before the job's latest stored step or checkpoint. */
+/* Resets the failures, crashes, releases and stalls. Each stored step gives a job all its tries
+ * again. */
 void jobq__retry_reset_counters(jobq_counters *counters);
 /* Whether a run that ends like this inside a step uses a try of that step. */
 bool jobq__outcome_interrupts_step(jobq_outcome outcome);
-/* Counts such a run as a suspension, so that no limit of the job ends it, and as a stall, which
- * tells the next run that the step has used a try. */
+/* Counts a run that was interrupted inside a step. It increments `suspensions`, which has no limit,
+ * instead of a counter that could end the job. It also sets `stalls` to 1, from which the next run
+ * learns that the step has used a try. */
 void jobq__retry_count_interrupted_step(jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
  * history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* A stall is a delivery that ended because the worker's lease expired. It does not count as an
- * attempt, but this many consecutive stalls count as one crash. */
+/* If a job's lease expires this many times in a row, these stalls count as one crash. */
 enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* The input to the retry decision. */

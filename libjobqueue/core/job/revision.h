@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * A revision is the payload and the options that an attempt gives to the retry of its job
- * (jobq_job_revise). It is encoded so that a child can pass it to the dispatcher in place of a
- * result, which only a completed job has. The encoding is never stored.
+ * A revision is a new payload and new options that a framework gives to the retry of a job
+ * (jobq_job_revise), as Celery's retry(args=...) does.
+ *
+ * It is encoded only to pass from the process that ran the handler to the process that writes the
+ * outcome to the store. The encoding itself is never stored.
  */
 #ifndef JOBQ_CORE_JOB_REVISION_H
 #define JOBQ_CORE_JOB_REVISION_H
@@ -16,9 +18,11 @@ static inline bool jobq__outcome_takes_revision(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_TIMED_OUT || jobq__outcome_is_release(outcome);
 }
 
-/* Appends the item's header, body, priority and group. */
+/* Encodes the priority, group, header (options) and body (payload) of `item`, appending to
+ * `out`. */
 void jobq__revision_write(jobq__buf *out, const jobq_push *item);
-/* Adds an encoded revision to the settlement of a retry, which then points into `encoded`. */
+/* Decodes a revision into `settlement`, the store write that schedules the retry. That then points
+ * into `encoded`. */
 void jobq__revision_apply(jobq_slice encoded, jobq_settlement *settlement);
 
 #endif

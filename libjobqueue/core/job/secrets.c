@@ -40,6 +40,7 @@ static void unlock(void)
     pthread_mutex_unlock(&mutex);
 }
 
+/* Holds the mutex across fork(), so that a child cannot inherit it locked by another thread. */
 static void register_fork_handlers(void)
 {
     pthread_atfork(lock, unlock, unlock);
@@ -94,8 +95,8 @@ int jobq_secret_register(const char *plaintext, size_t n)
     return 0;
 }
 
-/* Marks all secrets before any is replaced, because they may overlap or contain each other. Returns
- * the number of occurrences. */
+/* Sets is_secret[i] for each byte of the text that is part of a secret from `epoch` or later, and
+ * returns the number of occurrences. Replacing them one by one would miss secrets that overlap. */
 static size_t mark_secrets(uint64_t epoch, const char *text, size_t n, bool *is_secret)
 {
     const char *const end = text + n;
@@ -123,7 +124,7 @@ jobq_slice jobq__secrets_mask(uint64_t epoch, jobq_slice text, jobq__arena *aren
     if (!p || atomic_load(&newest_epoch) < epoch)
         return text;
     is_secret = jobq__arena_alloc(arena, text.n + 1);
-    if (!is_secret)
+    if (!is_secret) /* out of memory: hide the whole text */
         return mask;
     count = mark_secrets(epoch, p, text.n, is_secret);
     if (count == 0)

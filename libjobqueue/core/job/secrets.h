@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Masks the secrets that this process has revealed since an attempt began.
+ * Keeps secrets out of a job's stored errors and log. It masks each secret that this process has
+ * revealed (decrypted) since the job's attempt began.
  *
  * The secrets belong to the process, because the code that reveals one need not know its job: it
  * may run in another thread, or for several reserved jobs. All functions are thread-safe.
@@ -13,7 +14,8 @@
 /* Beyond either bound, the secrets that were revealed least recently are forgotten. */
 enum { JOBQ__SECRETS_MAX = 1024, JOBQ__SECRETS_MAX_BYTES = 4 << 20 };
 
-/* Starts an epoch, which is the time until the next attempt begins, and returns its number. */
+/* Call this when an attempt begins. It increments a counter, the epoch, and returns the value that
+ * the attempt passes to jobq__secrets_mask. */
 uint64_t jobq__secrets_begin_epoch(void);
 /* Replaces the secrets that were revealed in `epoch` or later by "***". Returns `text` itself or a
  * copy in `arena`. If memory runs out, the whole text is replaced. */

@@ -3,6 +3,8 @@
  * Decides whether a fetched job may start, and builds the settlement: the store write that ends a
  * delivery. It combines the outcome (how the attempt ended) with the disposition (what the retry
  * policy decided: complete, retry, requeue or mark dead).
+ *
+ * A step is a part of a handler that has a stored result and its own retries (jobqueue/steps.h).
  */
 #include "core/job/settlement.h"
 
@@ -13,6 +15,8 @@
 #include "core/job/revision.h"
 #include "driver/driver.h"
 
+/* Returns true if the job may start. Otherwise *out has an outcome for the caller to pass to the
+ * retry policy or, if out->decided is set, the finished disposition. */
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
@@ -23,7 +27,7 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
         return true;
     *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
     if (cancelled) {
-        out->outcome = JOBQ_OUTCOME_STOPPED;
+        out->outcome = JOBQ_OUTCOME_STOPPED; /* the retry policy makes a cancelled job dead */
     } else if (decode_error == JOBQ_ENOMEM) {
         return false; /* the job is not at fault, so it is requeued */
     } else if (decode_error == JOBQ_EUNSUPPORTED) {
@@ -45,6 +49,7 @@ static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
     return buf->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(arena, buf->p, buf->n);
 }
 
+/* Builds the internal job that will run the dead job's `failed` callback. */
 static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, int reason,
                                            const jobq__job_error *error, jobq__arena *arena)
 {
@@ -83,6 +88,9 @@ static void encode_history(const jobq__ended_delivery *ended, jobq_outcome outco
     jobq__history_entry_write(out, &entry);
 }
 
+/* Returns what to store in the job's result field, or a NULL slice. A dead job keeps its last
+ * progress there. A job that was skipped because its chain, batch or graph has stopped gets a
+ * marker. */
 static jobq_slice select_result(const jobq__ended_delivery *ended,
                                 const jobq__disposition *disposition)
 {
@@ -97,7 +105,8 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }
 
-/* Whether the job was suspended because a step has failed and will be retried later. */
+/* Whether the job is waiting to retry a failed step. `awaits` is set for every wait at a step, but
+ * only this kind has both a delay and an error. */
 static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
 {
     return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
@@ -118,10 +127,10 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
                              .awaits = disposition->awaits,
-                             .group = disposition->lane,
+                             .group = disposition->lane, /* where a blocked job will wait */
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
-    if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY)
+    if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY) /* a new payload for the retry */
         jobq__revision_apply(ended->revision, out);
 
     if (ended->error.n > 0)
@@ -131,6 +140,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
 
+    /* The job's last error is replaced if the delivery gets a history entry. Without one, it is
+     * replaced only if a step or the handler has failed, if the job is dead, or if its steps are
+     * about to be undone. */
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);

@@ -13,7 +13,7 @@
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
 
-/* Why a fetched job must be settled without being started. */
+/* Why a fetched job must not be started, and how its delivery ends instead. */
 typedef struct {
     jobq_outcome outcome;
     bool decided; /* `disposition` is set; otherwise pass `outcome` to jobq__retry_decide */
@@ -29,12 +29,13 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
 
 /* A delivery that has ended. Times are on the store's clock. */
 typedef struct {
-    jobq_lease_token token;
+    jobq_lease_token token; /* identifies the delivery to the store */
     jobq_slice id, queue, name, header, worker;
     int32_t version;
     jobq_outcome outcome;
     int64_t started_at_ms, ended_at_ms, now_ms;
-    jobq_slice error, result, progress, revision; /* encoded; each may be empty */
+    jobq_slice error, result, progress; /* encoded; each may be empty */
+    jobq_slice revision;                /* a new payload for the retry (revision.h), or empty */
     jobq_usage usage;
     jobq__job_log log;
     bool started;             /* the job was passed to the application */

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes and validates the Lua scripts that applications supply, and converts the placeholders of
- * generated SQL to the style of the application's database client.
+ * Helpers for jobq_statement, which is code for the store together with its parameters. There are
+ * two kinds:
+ *
+ *  - Lua scripts that an application supplies for Redis, as the condition of a push or to run while
+ *    a job is still reserved. They are decoded and validated.
+ *  - SQL that a driver generates for the application to run in its own transaction. Its
+ *    placeholders are converted to the style of the application's client: "?", "%s" or "$1".
  */
 #include "core/job/statement.h"
 
@@ -31,14 +36,16 @@ int jobq__statement_check(const char *subject, const jobq_statement *statement)
 
         if (p->type < JOBQ_PARAM_NULL || p->type > JOBQ_PARAM_BYTES)
             return fail_statement(subject, "a parameter's type must be one of JOBQ_PARAM_*");
-        if (p->type >= JOBQ_PARAM_TEXT && !p->bytes.p && p->bytes.n)
+        if ((p->type == JOBQ_PARAM_TEXT || p->type == JOBQ_PARAM_BYTES) && !p->bytes.p &&
+            p->bytes.n)
             return fail_statement(subject, "a parameter has a length but a NULL pointer");
     }
     return 0;
 }
 
-/* Returns JOBQ_EINVAL without a message for a container, a timestamp or an integer above
- * INT64_MAX. */
+/* Converts a decoded value to a parameter. A container, a timestamp or an integer above INT64_MAX
+ * is invalid. The read_* functions return a bare JOBQ_EINVAL for invalid input, to which
+ * jobq__statement_decode adds the message. */
 static int read_param(jobq__arena *arena, const jobq_token *token, jobq_param *out)
 {
     *out = (jobq_param){.type = JOBQ_PARAM_NULL};
@@ -63,7 +70,7 @@ static int read_param(jobq__arena *arena, const jobq_token *token, jobq_param *o
     }
 }
 
-/* This and read_statement return JOBQ_EINVAL without a message if the shape is wrong. */
+/* Reads the list of parameters into `out`. */
 static int read_params(jobq__arena *arena, jobq_reader *reader, jobq_statement *out)
 {
     jobq_token token;
@@ -167,6 +174,7 @@ static void put_placeholder(jobq__buf *out, int placeholders, size_t position)
         jobq__buf_addf(out, "$%zu", position);
 }
 
+/* Copies SQL. A client whose placeholder is "%s" needs each literal % doubled. */
 static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -176,7 +184,7 @@ static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
     }
 }
 
-/* Returns the number of placeholders. */
+/* Copies SQL, converting the placeholders that are outside quotes. Returns their number. */
 static size_t rewrite_placeholders(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
     size_t count = 0, length;

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates and copies the Lua scripts that applications supply, and converts the placeholders of
- * generated SQL to the style of the application's database client.
+ * Helpers for jobq_statement, which is code for the store together with its parameters. There are
+ * two kinds:
+ *
+ *  - Lua scripts that an application supplies for Redis, as the condition of a push or to run while
+ *    a job is still reserved. They are decoded and validated.
+ *  - SQL that a driver generates for the application to run in its own transaction. Its
+ *    placeholders are converted to the style of the application's client: "?", "%s" or "$1".
  */
 #ifndef JOBQ_CORE_JOB_STATEMENT_H
 #define JOBQ_CORE_JOB_STATEMENT_H
@@ -12,7 +17,8 @@
 
 /* Returns 0 or JOBQ_EINVAL. `subject` names the option or function in the error message. */
 int jobq__statement_check(const char *subject, const jobq_statement *statement);
-/* Decodes the form that jobq_message_set_guard describes into the arena. */
+/* Decodes `script`, `[script]` or `[script, [parameter, ...]]` from `format` (JOBQ_FORMAT_*) into
+ * the arena. Returns 0 or an error code. */
 int jobq__statement_decode(jobq__arena *arena, const char *subject, int format, jobq_slice encoded,
                            jobq_statement *out);
 /* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */

@@ -31,6 +31,7 @@ static jobq_slice kind_of(jobq_slice tag)
     return tag;
 }
 
+/* Whether the list has this tag or, with `of_same_kind`, any tag of its kind. */
 static bool has_tag(jobq_slice list, jobq_slice tag, bool of_same_kind)
 {
     for (jobq_slice own; take_tag(&list, &own);)
@@ -40,6 +41,8 @@ static bool has_tag(jobq_slice list, jobq_slice tag, bool of_same_kind)
     return false;
 }
 
+/* Whether the tag is "batch:UUID", which marks the jobs of a framework's batch. It is not
+ * inherited, because a derived job is not part of that batch. */
 static bool is_batch_tag(jobq_slice tag)
 {
     const jobq_slice prefix = jobq__slice_text(JOBQ__BATCH_TAG_PREFIX);
@@ -55,6 +58,8 @@ static size_t append_tag(char *list, size_t n, jobq_slice tag)
     return n + tag.n;
 }
 
+/* Appends from.tags to the job's own tags, the first `n` bytes of `list`, up to JOBQ__TAGS_MAX.
+ * With from.own_kind_wins, a job that has "customer:43" does not inherit "customer:42". */
 jobq_slice jobq__tags_inherit(char list[JOBQ__TAG_LIST_SIZE], size_t n, jobq__inherited_tags from)
 {
     const jobq_slice own = jobq__slice(list, n);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes tags on to the jobs that derive from a job. The lists are comma-separated, as in
- * the header, and may be absent.
+ * Passes tags on from a job to its child jobs, and between the jobs of a flow (a chain, batch or
+ * graph). A list of tags is a comma-separated string, such as "customer:42,urgent". An empty list
+ * may have a NULL pointer.
  */
 #ifndef JOBQ_CORE_JOB_TAGS_H
 #define JOBQ_CORE_JOB_TAGS_H
@@ -15,8 +16,9 @@ enum { JOBQ__TAG_LIST_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
 
 typedef struct {
     jobq_slice tags;
-    /* Leave out customer:42 if the job has customer:43. A flow can have members of several
-     * customers, whereas a child job always belongs to its parent. */
+    /* If set, a job that has "customer:43" does not inherit "customer:42", a tag of the same kind.
+     * This suits a flow, whose jobs can belong to different customers. A child job always belongs
+     * to its parent's customer too. */
     bool own_kind_wins;
 } jobq__inherited_tags;
 
