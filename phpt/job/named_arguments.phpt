@@ -4,7 +4,7 @@ Arguments::of() copies bounded scalars, and nothing that a class hides
 jobqueue
 --FILE--
 <?php
-use JobQueue\{Arguments, Secret};
+use JobQueue\{Internal\Arguments, Secret};
 
 enum Plan: string { case Pro = 'pro'; }
 enum Size { case Large; }
