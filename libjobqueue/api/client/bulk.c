@@ -46,8 +46,9 @@ static size_t payload_size(const jobq_message *message)
     return n;
 }
 
-/* A reset message keeps its buffers, so only small ones are reused. */
-static void discard_results(jobq_bulk *bulk)
+/* Prepares the messages of the last chunk for reuse, after which their results are unavailable.
+ * Large messages are freed instead, because a reset message keeps its buffers. */
+static void recycle_sent_messages(jobq_bulk *bulk)
 {
     while (bulk->sent > 0) {
         jobq_message **message = &bulk->messages[--bulk->sent];
@@ -67,7 +68,7 @@ jobq_message *jobq_bulk_next(jobq_bulk *bulk)
         jobq__error_set(JOBQ_EINVAL, "the chunk is full; call jobq_bulk_send first");
         return NULL;
     }
-    discard_results(bulk);
+    recycle_sent_messages(bulk);
     if (!*message)
         *message = jobq_message_new();
     jobq_message_reset(*message);
@@ -83,7 +84,7 @@ bool jobq_bulk_add(jobq_bulk *bulk, int64_t tag)
 
 int jobq_bulk_send(jobq_bulk *bulk, jobq_queue *queue)
 {
-    discard_results(bulk);
+    recycle_sent_messages(bulk);
     bulk->sent = bulk->count;
     bulk->count = bulk->bytes = bulk->reported = 0;
     return jobq_queue_push_many(queue, bulk->messages, bulk->sent);

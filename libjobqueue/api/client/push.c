@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes messages (new jobs). An item is the encoded form of a message that a driver receives. A
- * push allocates no memory once the buffers of the handle and the message have grown. Messages in a
- * batch are validated individually and stored together.
+ * Pushes messages (new jobs), singly or in a batch. A push has three stages:
+ *
+ * 1. Each message is validated and encoded as an "item" (jobq_push), which is what a driver takes.
+ * 2. All valid items are sent in one store call, which sets a result in each of them.
+ * 3. That result, a JOBQ_PUSH_* value or an error, is copied to the message for the caller.
+ *
+ * A push allocates no memory once the buffers of the handle and the message have grown.
  */
 #include <string.h>
 
@@ -14,10 +18,9 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-enum { STORED = 0, DUPLICATE = 1 }; /* results of a push; 2 means that it replaced a job */
-
-/* Records the message's result and updates the counters. If rc < 0, the last error must be set. */
-static int record_result(jobq_queue *queue, jobq_message *message, int rc)
+/* Sets the message's result, updates the handle's counters and returns `rc`. If that is an error
+ * code, the message also gets a copy of the thread's last error. */
+static int set_result(jobq_queue *queue, jobq_message *message, int rc)
 {
     message->result = rc;
     if (rc == JOBQ_PUSH_STORED)
@@ -31,8 +34,8 @@ static int record_result(jobq_queue *queue, jobq_message *message, int rc)
 
 /* ---- rejected messages ----------------------------------------------------------------------- */
 
-/* For on_duplicate=error. m->id has already been replaced by the id of the job that holds the
- * unique key. */
+/* Sets the error for on_duplicate=error. message->id has already been replaced by the id of the job
+ * that holds the unique key. */
 static int fail_duplicate_key(const jobq_message *message, const jobq_push *item)
 {
     return jobq__error_set_subject(JOBQ_EEXISTS, message->id, strlen(message->id),
@@ -41,15 +44,16 @@ static int fail_duplicate_key(const jobq_message *message, const jobq_push *item
                                    (int)item->unique.n, (const char *)item->unique.p);
 }
 
+/* Sets and returns the error for an item that the store has refused. */
 static int fail_rejected(jobq_queue *queue, const jobq_message *message, const jobq_push *item,
-                         jobq__full_queue *full)
+                         jobq__full_queue *capacity_cache)
 {
     switch (item->result) {
     case JOBQ_EEXISTS:
         return jobq__error_set_subject(JOBQ_EEXISTS, message->id, strlen(message->id),
                                        "a job with the id \"%s\" already exists", message->id);
     case JOBQ_EFULL:
-        return jobq__capacity_error(queue, item->queue, full);
+        return jobq__capacity_error(queue, item->queue, capacity_cache);
     case JOBQ_EGUARD:
         return jobq__error_set_subject(JOBQ_EGUARD, message->id, strlen(message->id),
                                        "the guard of job \"%s\" was false; nothing was stored",
@@ -63,29 +67,31 @@ static int fail_rejected(jobq_queue *queue, const jobq_message *message, const j
     }
 }
 
-static int record_item_result(jobq_queue *queue, jobq_message *message, const jobq_push *item,
-                              jobq__full_queue *full)
+/* Translates the store's answer for one item into the message's result, and returns that. */
+static int set_result_from_item(jobq_queue *queue, jobq_message *message, const jobq_push *item,
+                                jobq__full_queue *capacity_cache)
 {
     const jobq__settings *settings = &message->options->s;
 
     jobq__error_clear();
-    if (item->result == STORED)
-        return record_result(queue, message, STORED);
+    if (item->result == JOBQ_PUSH_STORED)
+        return set_result(queue, message, JOBQ_PUSH_STORED);
     if (item->result == JOBQ_EEXISTS && settings->idempotent)
-        return record_result(queue, message, DUPLICATE);
+        return set_result(queue, message, JOBQ_PUSH_CONFLICT);
     if (item->result < 0)
-        return record_result(queue, message, fail_rejected(queue, message, item, full));
+        return set_result(queue, message, fail_rejected(queue, message, item, capacity_cache));
+    /* The unique key was taken. The caller gets the id of the job that holds it now. */
     memcpy(message->id, item->key_owner, sizeof(item->key_owner));
-    if (item->result == DUPLICATE && settings->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
-        return record_result(queue, message, fail_duplicate_key(message, item));
-    return record_result(queue, message, item->result);
+    if (item->result == JOBQ_PUSH_CONFLICT && settings->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
+        return set_result(queue, message, fail_duplicate_key(message, item));
+    return set_result(queue, message, item->result);
 }
 
 /* ---- single push ----------------------------------------------------------------------------- */
 
-/* Records a failed store call. The error's subject is the job id, so that the caller can look the
- * job up after a lost reply. */
-static int record_failure(jobq_message *message, int rc)
+/* Gives the message the error of a failed store call, and returns its code. The error names the
+ * job's id as its `subject`, so that the caller can look the job up after a lost reply. */
+static int set_store_error(jobq_message *message, int rc)
 {
     jobq__error_save(&message->error);
     memcpy(message->error.subject, message->id, strlen(message->id) + 1);
@@ -93,9 +99,11 @@ static int record_failure(jobq_message *message, int rc)
     return jobq__error_restore(&message->error);
 }
 
-/* Validates and encodes a message. Inside the application's transaction, looking for a duplicate
- * would lock rows until the commit. Such a push is therefore "deferred": it is only recorded now,
- * and applied after the commit (orchestration/coordinator/deferred.h). */
+/* Validates and encodes a message. Returns 0 or an error code.
+ *
+ * A unique or idempotent push must look for a duplicate, which inside the application's database
+ * transaction would lock rows until the commit. Such a push is therefore "deferred": it is only
+ * noted now, and applied after the commit (orchestration/coordinator/deferred.h). */
 static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *item)
 {
     char name[JOBQ__OPTION_NAME_SIZE];
@@ -119,12 +127,17 @@ static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *ite
     return rc;
 }
 
-/* Chooses the connection for the push. Items with a unique key use the library's own connection to
- * a server, and not the application's. Earlier deferred pushes are applied first, because they may
- * have the same key. */
+/* Chooses the connection for the push. Returns 0 or an error code. Items with a unique key need two
+ * precautions:
+ *
+ * - They use the library's own connection to a database server, so that the application's
+ *   connection does not keep the key locked.
+ * - Earlier deferred pushes are applied first, because they may have the same key. A push that
+ *   replaces a job also waits briefly for any that are locked, so that the later push wins. */
 static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
                          jobq__store **store_out)
 {
+    /* The queue whose deferred pushes are applied. A NULL slice means all queues. */
     const jobq_slice name = n == 1 ? items->queue : jobq__slice(NULL, 0);
     bool has_key = false, replaces = false;
     int rc = 0;
@@ -142,6 +155,8 @@ static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
                     : jobq__deferred_apply(*store_out, name);
 }
 
+/* Stores the items and sets their results. If the call as a whole fails, its error code is
+ * returned, and is also the result of the items that it affects. */
 static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
 {
     jobq__store *store;
@@ -155,16 +170,17 @@ static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
 }
 
 static int push_item(jobq_queue *queue, jobq_message *message, jobq_push *item,
-                     jobq__full_queue *full)
+                     jobq__full_queue *capacity_cache)
 {
     const int rc = jobq__count_if_failed(queue, send_items(queue, item, 1));
 
-    return rc < 0 ? record_failure(message, rc) : record_item_result(queue, message, item, full);
+    return rc < 0 ? set_store_error(message, rc)
+                  : set_result_from_item(queue, message, item, capacity_cache);
 }
 
 int jobq_queue_push(jobq_queue *queue, jobq_message *message)
 {
-    jobq__full_queue full = {0};
+    jobq__full_queue capacity_cache = {0};
     jobq_push item;
     int rc;
 
@@ -172,7 +188,8 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *message)
     if (!queue || !message)
         return jobq__error_set(JOBQ_EINVAL, "queue and message must not be NULL");
     rc = prepare_item(queue, message, &item);
-    return rc < 0 ? record_result(queue, message, rc) : push_item(queue, message, &item, &full);
+    return rc < 0 ? set_result(queue, message, rc)
+                  : push_item(queue, message, &item, &capacity_cache);
 }
 
 /* ---- batch push ------------------------------------------------------------------------------ */
@@ -201,7 +218,7 @@ static size_t prepare_all(jobq_queue *queue, jobq_message *const *messages, size
         int rc = prepare_item(queue, messages[i], &queue->items[count]);
 
         if (rc < 0)
-            record_result(queue, messages[i], rc);
+            set_result(queue, messages[i], rc);
         else
             count++;
     }
@@ -216,27 +233,28 @@ static bool should_push_individually(int rc)
     return rc == JOBQ_EINVAL;
 }
 
-/* Records each message's result and returns the number of stored jobs. A failed call may have
- * stored some of them. */
-static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *messages, size_t n,
-                                    int rc)
+/* Sets the result of each valid message, after pushing it again individually if necessary. `rc` is
+ * the result of send_items. Returns the number of stored jobs, which can be above 0 even if that
+ * call failed. */
+static int64_t finish_batch(jobq_queue *queue, jobq_message *const *messages, size_t n, int rc)
 {
     struct jobq_error failure;
     jobq_push *item = queue->items;
-    jobq__full_queue full = {0};
+    jobq__full_queue capacity_cache = {0};
     int64_t stored = 0;
 
     jobq__error_save(&failure);
     for (size_t i = 0; i < n; i++) {
         if (messages[i]->result < 0)
-            continue;
+            continue; /* it was invalid, so it has no item */
         if (should_push_individually(rc) && item->result == rc) {
-            stored += push_item(queue, messages[i], item, &full) == STORED;
+            stored += push_item(queue, messages[i], item, &capacity_cache) == JOBQ_PUSH_STORED;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
-            record_failure(messages[i], rc);
+            set_store_error(messages[i], rc);
         } else {
-            stored += record_item_result(queue, messages[i], item, &full) == STORED;
+            stored +=
+                set_result_from_item(queue, messages[i], item, &capacity_cache) == JOBQ_PUSH_STORED;
         }
         item++;
     }
@@ -263,7 +281,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *messages, size_
     jobq__error_clear();
     if (count)
         rc = jobq__count_if_failed(queue, send_items(queue, queue->items, count));
-    stored = record_batch_results(queue, messages, n, rc);
+    stored = finish_batch(queue, messages, n, rc);
     if (rc < 0 && !should_push_individually(rc))
         return rc;
     jobq__error_clear();

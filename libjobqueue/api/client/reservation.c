@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations on a manual reservation (a job from jobq_queue_reserve): renewing its lease and
- * settling it, which writes its outcome and the retry policy's decision (the "disposition") to the
- * store. Each reservation has its own worker record in the store, which holds the lease. reserve.c
- * creates the reservation.
+ * The operations on a manual reservation, which is a job from jobq_queue_reserve (reserve.c). The
+ * public jobq_job_* functions call them through `reservation_ops`, near the end of this file.
+ *
+ * In the store, a lease belongs to a worker, so each reservation registers a worker record of its
+ * own. Renewing that record extends the job's lease.
+ *
+ * An attempt ends in three stages (settle_reservation):
+ *
+ * 1. The caller reports an "outcome", such as failed.
+ * 2. The retry policy turns it into a "disposition", such as a retry in 10 s. That decision is
+ *    reviewed if the job has "undos", functions that must compensate its work as in a saga.
+ * 3. A "settlement" writes the disposition to the store.
  */
 #include "api/client/reservation.h"
 
@@ -47,6 +55,7 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
     return jobq__store_exchange(res->queue->store, &exchange);
 }
 
+/* Adds the finished attempt to the stored metrics and to the handle's in-memory counters. */
 static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
                           const jobq__disposition *disposition)
 {
@@ -81,12 +90,16 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
         jobq__queue_flush_metrics(queue);
     else
         jobq__queue_flush_due_metrics(queue);
+
+    /* Count how the attempt has ended. An outcome without a counter of its own has -1 here. */
     if (jobq__outcome_counter[outcome] >= 0)
         queue->counters[jobq__outcome_counter[outcome]]++;
     else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
     else if (outcome != JOBQ_OUTCOME_SUSPENDED && disposition->cause == JOBQ__CAUSE_OUTCOME)
         queue->counters[JOBQ__COUNT_REQUEUED]++;
+
+    /* Count what becomes of the job. Only a failed attempt counts as retried. */
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
@@ -129,7 +142,7 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
         review.error = jobq__job_error_bytes(&res->error);
     }
     rc = jobq__undos_review(res->queue->store, &review, disposition);
-    if (*review.message) {
+    if (*review.message) { /* the handler has returned normally, but the job must fail */
         *outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
         jobq_job_set_error(job, NULL, 0, review.message, strlen(review.message), NULL, 0, NULL, 0);
     }
@@ -181,11 +194,12 @@ int jobq__reservation_error(const jobq_job *job, int result)
     return 0;
 }
 
-/* Converts the store's reply into an error whose subject is the job id. `rc` is the result of the
- * store call, and `result` that of the settlement in it. If the reply to an earlier attempt to
- * settle was lost, JOBQ_ELEASE may only mean that the earlier attempt succeeded. It is then
- * reported as JOBQ_EUNKNOWN. */
-static int map_settle_error(jobq__reservation *res, int rc, int result)
+/* Returns 0 if the settlement was stored, and otherwise an error that names the job. `rc` is the
+ * result of the store call, and `result` that of the settlement in it.
+ *
+ * A lost reply is remembered in res->reply_lost. If the caller then settles again, JOBQ_ELEASE may
+ * only mean that the first call succeeded, so it is reported as JOBQ_EUNKNOWN. */
+static int handle_settle_reply(jobq__reservation *res, int rc, int result)
 {
     const jobq_job *job = &res->job;
     struct jobq_error error;
@@ -205,16 +219,16 @@ static int map_settle_error(jobq__reservation *res, int rc, int result)
     return jobq__error_restore(&error);
 }
 
-/* The store rejects the lease if the caller has already completed the job in its own
- * transaction. */
+/* Whether the settlement was refused because the caller has already completed the job in its own
+ * database transaction. The store reports that as a lost lease, but it is a success. */
 static bool is_done_elsewhere(const jobq__reservation *res, int rc, int result)
 {
     return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
 }
 
-/* Keeps the worker record for the handle's next reservation (its "idle lease"), replacing any
- * previous one. */
-static void release_worker_record(jobq__reservation *res)
+/* Hands the worker record back to the queue handle, so that the next reservation need not register
+ * a new one. The handle keeps one such record, in `idle_lease`. */
+static void keep_worker_record_as_spare(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;
 
@@ -234,7 +248,9 @@ static void stop_heartbeat(jobq__reservation *res)
     res->heartbeat = NULL;
 }
 
-/* Does the follow-up work of a settlement, because the application may run no worker that would. */
+/* Does what a worker would do after a settlement, because the application may run no worker. It
+ * requests the undos of a job that was cancelled just as it died, lets the jobs proceed that waited
+ * for this one, and deletes old `failed` callbacks that nobody has run. */
 static void finish_settlement(jobq__reservation *res, const jobq__disposition *disposition,
                               const jobq_settlement *settlement)
 {
@@ -249,6 +265,8 @@ static void finish_settlement(jobq__reservation *res, const jobq__disposition *d
         jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
 }
 
+/* Ends the attempt. `delay_ms` is the retry delay that the caller asks for, or -1. Returns 0 or an
+ * error code. */
 static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__reservation *res = reservation_of(job);
@@ -274,7 +292,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         rc = jobq__reservation_send(res, res->worker_id, &settlement);
     }
     if (!is_done_elsewhere(res, rc, settlement.result))
-        rc = map_settle_error(res, rc, settlement.result);
+        rc = handle_settle_reply(res, rc, settlement.result);
     jobq__count_if_failed(res->queue, rc);
     if (rc == JOBQ_ELEASE)
         res->lost = true;
@@ -287,7 +305,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         disposition.cause = JOBQ__CAUSE_OUTCOME;
     }
     count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
-    release_worker_record(res);
+    keep_worker_record_as_spare(res);
     finish_settlement(res, &disposition, &settlement);
     return 0;
 }
@@ -297,9 +315,11 @@ static bool is_reservation_lost(const jobq_job *job)
     return reservation_of(job)->lost || jobq__heartbeat_lost_lease(reservation_of(job)->heartbeat);
 }
 
-/* If the lease has expired and the worker record was deleted, the renewal creates a new record that
- * does not own the job. The reservation is then marked as lost, so that later calls fail instead of
- * renewing that new record. */
+/* Renews the lease. Returns 0, JOBQ_ELEASE if it was lost, or a store error.
+ *
+ * If the expired worker record was deleted, the renewal creates a new one that does not own the
+ * job. The reservation is marked as lost, so that later calls fail instead of renewing that
+ * record. */
 static int extend_reservation(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -317,6 +337,7 @@ static int extend_reservation(jobq_job *job)
     return jobq__reservation_error(job, JOBQ_ELEASE);
 }
 
+/* Starts a heartbeat thread that renews the lease until the job is settled. */
 static int keep_reservation_alive(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -376,8 +397,9 @@ static void free_reservation(jobq_job *job)
     jobq__free(res);
 }
 
-/* ---- progress and statements ----------------------------------------------------------------- */
+/* ---- progress and store access --------------------------------------------------------------- */
 
+/* Stores the job's progress. It is sent as a special settlement that leaves the job reserved. */
 static int store_progress(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -398,6 +420,7 @@ static int store_progress(jobq_job *job)
     return jobq__count_if_failed(res->queue, rc);
 }
 
+/* Lends the handle's connection to code that acts on behalf of the job, until release_store. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq__reservation *res = reservation_of(job);
@@ -410,6 +433,8 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
+/* `for_done` means that the connection was borrowed to let the caller complete the job in its own
+ * database transaction. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__reservation *res = reservation_of(job);

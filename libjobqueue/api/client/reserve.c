@@ -2,17 +2,22 @@
  *
  * Implements jobq_queue_reserve, which gives one job to a caller that runs its own loop, such as
  * Laravel's queue:work. There may be no jobqueue worker, so a call also does a worker's other
- * duties:
+ * duties (start reading at reserve_job):
  *
  * 1. If maintenance is due, it makes delayed jobs ready and recovers the jobs of dead workers.
- * 2. It fetches a job from the queues that are not paused. That store call is an "exchange".
- * 3. If the store asks for it, it runs the coordinator, which applies limits, schedules and flows.
- * 4. If the job must not start (it has expired, or a limit has yet to "admit" it), it stores that
- *    outcome ("settles" the job) and fetches another.
+ * 2. It fetches a job from the queues that are not paused.
+ * 3. If the store asks for it, it runs the "coordinator", the code that applies concurrency and
+ *    rate limits, fires schedules, and advances flows (chains, batches and graphs of jobs).
+ * 4. If the job must not start, it gives the job back and fetches another. For example, a job that
+ *    is subject to a limit is "blocked" until the coordinator "admits" it.
  * 5. It marks the job as running, so that an expired lease counts as a crash.
  *
- * Each reservation has a separate worker record in the store, so that an expired lease affects only
- * that job. The handle keeps one spare record, the "idle lease", for the next call.
+ * To "settle" a reserved job is to store what becomes of it (its "disposition"). An "exchange" is
+ * the store call that settles jobs, fetches jobs, or both.
+ *
+ * In the store, a lease belongs to a worker record. Each reservation gets its own, so that an
+ * expired lease affects only that job. Jobs are fetched under the handle's spare record, the "idle
+ * lease", which passes to the reservation in step 5.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -39,9 +44,10 @@ enum {
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000,
-    MAX_REFETCHES = 16 /* in a row, after rounds of the coordinator */
+    MAX_REFETCHES = 16 /* how often in a row the coordinator may ask for another fetch */
 };
 
+/* The state of one call of jobq_queue_reserve. */
 typedef struct {
     jobq_queue *queue;
     jobq__reservation *res;
@@ -49,14 +55,19 @@ typedef struct {
     size_t count;
     jobq_slice *active; /* the requested queues that are not paused */
     size_t active_count;
-    int64_t lease_ms, next_due_ms, now_ms;
+    int64_t lease_ms;
+    bool maintained; /* maintenance has run in this call */
+    int refetches;   /* counts up to MAX_REFETCHES */
+
+    /* What the latest fetch has found: */
+    int64_t now_ms;          /* the store's clock */
+    int64_t next_due_ms;     /* when maintenance next has work, or 0 */
     int64_t control_version; /* a number in the store that changes with every pause or resume */
     bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
     bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
     uint8_t flow_check; /* whether the fetched job's chain or batch lets it start */
-    bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
-    jobq__disposition block;  /* for must_block */
-    int refetches;
+    bool maintenance_overdue;            /* maintenance is late, and has not run in this call */
+    jobq__disposition block_disposition; /* what to store if must_block is set */
 } reserve_context;
 
 /* Ensures that the handle has an idle worker record with at least half of its lease left. */
@@ -94,6 +105,8 @@ static void mark_lease_in_doubt(jobq_queue *queue)
     queue->idle_lease.id[0] = '\0';
 }
 
+/* Requeues the jobs of the record that mark_lease_in_doubt has set aside, and deletes the
+ * record. */
 static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
     jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
@@ -137,6 +150,8 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
     jobq_queue *queue = ctx->queue;
     jobq__rescue_decision decision;
 
+    /* A long gap since the previous call restarts the grace period. Gaps within this loop do not,
+     * because it would notice an outage. */
     for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
         int rc = jobq__store_now(queue->store, store_now_ms);
 
@@ -158,11 +173,12 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
     }
 }
 
+/* Makes due jobs ready, requeues the jobs of dead workers, and sets the time of the next run. */
 static int run_maintenance(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
-    jobq__crash_entry crash_entry = {0};
+    jobq__crash_entry crash_entry = {0}; /* the history entry for jobs whose worker has died */
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
                                .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
                                .crash_entry_head =
@@ -185,8 +201,9 @@ static int run_maintenance(reserve_context *ctx)
 
 /* ---- reserving ------------------------------------------------------------------------------- */
 
-/* Runs the coordinator if the fetch has reported work for it. Returns 0 or an error code. */
-static int coordinate(reserve_context *ctx, const jobq_exchange *fetch)
+/* Checks the fetched job against limits and pauses, and runs the coordinator if the fetch has
+ * reported work for it. Sets ctx->must_block and ctx->fetch_again. Returns 0 or an error code. */
+static int run_coordinator(reserve_context *ctx, const jobq_exchange *fetch)
 {
     const jobq_record *record = fetch->out->first;
     int rc = jobq__match_rules(ctx->queue->store, fetch);
@@ -219,7 +236,7 @@ static int fill_reservation(reserve_context *ctx, jobq_record *record)
                                  ctx->now_ms);
 
     jobq__steps_correct_counters(queue->store, record, &record->counters);
-    ctx->block = jobq__block_disposition(record);
+    ctx->block_disposition = jobq__block_disposition(record);
     rc = jobq__job_fill(&res->job, record, NULL, NULL, ctx->now_ms);
     res->group = jobq__lane_group(record->group);
     if (res->group.p)
@@ -242,8 +259,8 @@ static int fetch_job(reserve_context *ctx)
                               .queues = ctx->active,
                               .queue_count = ctx->active_count,
                               .want = 1,
-                              .want_rescued = 1,
-                              .want_bytes = 1, /* the first job is returned whatever its size */
+                              .want_rescued = 1, /* it may be the job of a dead worker */
+                              .want_bytes = 1,   /* the first job is returned whatever its size */
                               .out = &queue->batch};
     int rc;
 
@@ -254,6 +271,8 @@ static int fetch_job(reserve_context *ctx)
 
     rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
     if (rc == 0) {
+        /* A push from an application's transaction may be waiting to replace the fetched job. If
+         * so, this applies the push and fetches again. */
         rc = jobq__deferred_refetch(queue->store, &exchange);
         if (rc < 0)
             mark_lease_in_doubt(queue);
@@ -261,18 +280,20 @@ static int fetch_job(reserve_context *ctx)
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
     ctx->control_version = exchange.control_version;
-    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
+    ctx->maintenance_overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
             mark_lease_in_doubt(queue);
         return rc;
     }
 
-    rc = coordinate(ctx, &exchange);
+    rc = run_coordinator(ctx, &exchange);
     if (rc < 0 || !queue->batch.first)
         return rc;
+    /* Find out whether the job's flow, if any, was cancelled. If the flow cannot be read, the job
+     * is postponed, and the call does not fail. */
     if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
-        jobq__error_clear(); /* only that member is postponed */
+        jobq__error_clear();
     rc = fill_reservation(ctx, queue->batch.first);
     if (rc < 0)
         mark_lease_in_doubt(queue);
@@ -296,8 +317,9 @@ static int mark_running(reserve_context *ctx)
     return rc < 0 ? rc : 1;
 }
 
-/* Returns true if the job may be delivered. Otherwise *rejection says how to settle it. */
-static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection)
+/* Returns true if the job may be delivered. If not, for example because it is cancelled, expired or
+ * undecodable, this sets the job's error, and *rejection says how to settle it. */
+static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *rejection)
 {
     jobq_job *job = &res->job;
     int decode_error = job->header_error;
@@ -331,8 +353,8 @@ static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
     return rc < 0 ? rc : 0;
 }
 
-/* Makes a write (FREE_KEY or STARTED) that leaves the job reserved. Returns 1 if the job may
- * proceed, 0 if its lease was lost, or an error code. */
+/* Sends JOBQ_OP_FREE_KEY or JOBQ_OP_STARTED, which are settlements that leave the job reserved.
+ * Returns 1 if the job may proceed, 0 if its lease was lost, or an error code. */
 static int write_before_start(reserve_context *ctx, uint8_t op)
 {
     const jobq_job *job = &ctx->res->job;
@@ -365,7 +387,9 @@ static int start_job(reserve_context *ctx)
     return rc > 0 ? mark_running(ctx) : rc;
 }
 
-/* Settles a job without delivering it. A lost lease is not an error here. */
+/* Settles a job that the caller will not see. If it would die without having compensated its
+ * earlier work (its "undos"), the disposition may be changed first. Returns 0, even if the lease
+ * was lost, or an error code. */
 static int settle_undelivered(reserve_context *ctx, const jobq__disposition *decided,
                               jobq_outcome outcome)
 {
@@ -412,12 +436,14 @@ static int choose_queues(reserve_context *ctx)
         rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
         exclude_paused(ctx);
     }
-    if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue)) /* it stays in the list of workers */
+    /* A paused process keeps renewing its record, so that it stays in the list of workers. */
+    if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue))
         rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
     return rc < 0 ? rc : ctx->active_count > 0;
 }
 
-/* The exchange that fetched the job may have reported a new pause. Returns 1, 0 or an error. */
+/* Checks the pauses again, because the fetch may have reported a new one. Returns 1 if the fetched
+ * job's queue is paused, 0 if not, or an error code. */
 static int is_paused_now(reserve_context *ctx)
 {
     const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
@@ -434,11 +460,13 @@ static int requeue_job(reserve_context *ctx)
     return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Makes the job wait for an admission, and with it a batch of the jobs behind it. */
+/* Makes the fetched job wait until its limits admit it. If it was never admitted, the ready jobs
+ * behind it probably must wait too, so they are blocked in batches instead of one per fetch.
+ * Returns 0 or an error code. */
 static int block_job(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
-    int rc = settle_undelivered(ctx, &ctx->block, JOBQ_OUTCOME_UNSTARTED);
+    int rc = settle_undelivered(ctx, &ctx->block_disposition, JOBQ_OUTCOME_UNSTARTED);
     bool has_more = rc == 0 && !ctx->res->admission;
 
     ctx->refetches = 0;
@@ -466,7 +494,7 @@ static int deliver_or_settle(reserve_context *ctx)
         return requeue_job(ctx);
     if (!jobq__member_may_start(ctx->flow_check, &ctx->res->job.policy, &ctx->res->job.counters,
                                 &rejection) ||
-        !may_deliver(ctx->res, &rejection))
+        !run_start_checks(ctx->res, &rejection))
         return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
     return ctx->must_block ? block_job(ctx) : start_job(ctx);
 }
@@ -494,7 +522,7 @@ static int fetch_unpaused_job(reserve_context *ctx)
 /* Fetches jobs until one may start. Returns 1, 0 if there is none, or an error code. */
 static int fetch_deliverable_job(reserve_context *ctx)
 {
-    bool polled_again = false;
+    bool retried_after_resume = false;
 
     ctx->refetches = 0;
     ctx->control_version = ctx->queue->pauses.control_version;
@@ -502,8 +530,8 @@ static int fetch_deliverable_job(reserve_context *ctx)
         const int fetched = fetch_unpaused_job(ctx);
         int delivered;
 
-        if (fetched == 0 && !polled_again && may_have_resumed(ctx)) {
-            polled_again = true;
+        if (fetched == 0 && !retried_after_resume && may_have_resumed(ctx)) {
+            retried_after_resume = true;
             continue;
         }
         if (ctx->fetch_again && ++ctx->refetches > MAX_REFETCHES)
@@ -514,7 +542,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
             return fetched;
         /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
          * then runs maintenance, which makes them ready, and fetches again. */
-        if (ctx->overdue)
+        if (ctx->maintenance_overdue)
             return requeue_job(ctx);
         delivered = deliver_or_settle(ctx);
         if (delivered != 0)
@@ -522,6 +550,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
     }
 }
 
+/* Returns 1 if ctx->res has a job for the caller, 0 if none is ready, or an error code. */
 static int reserve_job(reserve_context *ctx)
 {
     int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);

@@ -11,7 +11,8 @@
 #include "core/job/large_body.h"
 #include "core/job/revision.h"
 
-/* Writes the job's header with the options of `given`, which is the encoded message. */
+/* Encodes the header (the stored options) for the retry into `out`. It is the job's header, with
+ * the format, timeout, tags and sensitive arguments of the new message `given`. */
 static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
 {
     jobq__header header = job->header, changes;
@@ -29,8 +30,10 @@ static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
     if (changes.sensitive.p)
         header.sensitive = changes.sensitive;
 
-    /* The framework has decided on this retry, so it must not use up the job's own tries. The cap
-     * is needed because a manual retry resets the failures, but not the header. */
+    /* The framework has decided on this retry, so it must not use up the job's own tries: the job
+     * gets one extra try. A throttled attempt is not counted, and needs none. The extra tries so
+     * far are capped at the failures, because a manual retry resets the failures but not the
+     * header. */
     if (header.extra_tries > job->counters.failures)
         header.extra_tries = job->counters.failures;
     if (!job->is_throttled)
@@ -38,8 +41,8 @@ static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
     return jobq__header_write_for_body(out, &header, given->body);
 }
 
-/* A child process passes the revision to its worker in the buffer for results, so it must fit
- * there. */
+/* Encodes `item` into job->revision. The size limit is that of a job's result, because a child
+ * process passes both to its worker in the same buffer. */
 static int set_revision(jobq_job *job, const jobq_push *item)
 {
     const int64_t max_size = jobq__job_max_result(job);

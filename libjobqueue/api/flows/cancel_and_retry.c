@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * Cancels and deletes flows, and retries or deletes their dead jobs. A flow is a chain, batch or
- * graph of jobs, its "members". Its state is a "summary" record in its "home" queue.
+ * graph of jobs, its "members", and may have callback jobs (then, catch, finally). Its state and
+ * counters are in a "summary" record, which is stored with its "home" queue.
  *
- * Flows change asynchronously: events are appended to a queue's journal, and workers apply them in
- * "rounds" of the coordinator. The calls here also run such rounds (jobq__coordinator_catch_up), so
- * that their effect is visible when they return, even if no worker is running.
+ * Flows change asynchronously: events are appended to a queue's event log, and workers apply them
+ * later. The functions here also apply them (jobq__coordinator_catch_up), so that their effect is
+ * visible when they return, even if no worker is running.
  */
 #include <jobqueue/control.h>
 
@@ -25,8 +26,9 @@ static int fail_finished(jobq_slice id, jobq_flow_state state)
                                    (const char *)id.p, jobq_flow_state_name(state));
 }
 
-/* The members of an unreadable flow are unknown, so no round can delete them. This summary makes
- * workers skip them. */
+/* Returns the summary that replaces an unreadable one when its flow is cancelled. The members are
+ * unknown and cannot be deleted, so this placeholder stays in the store to make workers skip
+ * them. */
 static jobq__flow_summary discarded_summary(jobq_slice id)
 {
     return (jobq__flow_summary){.id = id,
@@ -38,8 +40,9 @@ static jobq__flow_summary discarded_summary(jobq_slice id)
                                 .created_at_ms = jobq__flow_id_time_ms(id)};
 }
 
-/* Workers read the state before they start a member, so it must not wait for the journal's backlog.
- * The event makes a round cancel the members. */
+/* Marks the flow as cancelled, and logs the event (`user_data`) that will cancel its members.
+ * Workers check the state before they start a member, so it is written directly: the event may be
+ * behind a long backlog. */
 static void store_cancellation(jobq__txn *txn, void *user_data)
 {
     const jobq__flow_event *event = user_data;
@@ -66,8 +69,9 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
     jobq__buf_free(&list.events);
 }
 
-/* A retried member reopens its failed flow only when a round of its queue has read that event. */
-static int notice_retried_members(jobq__store *store, jobq_slice home, jobq_slice id)
+/* Applies the pending events of all the flow's queues. A failed flow whose member was just retried
+ * then counts as running again, and so can be cancelled. */
+static int apply_pending_retries(jobq__store *store, jobq_slice home, jobq_slice id)
 {
     jobq__flow_summary summary;
     jobq_slice queue;
@@ -91,6 +95,7 @@ static int notice_retried_members(jobq__store *store, jobq_slice home, jobq_slic
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
 {
     jobq_flow_status status = {0};
+    /* In this type of event, `count` is 1 if running members must be interrupted. */
     jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
     int rc = jobq__flow_find(queue, id, &status);
 
@@ -98,7 +103,7 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
         return rc;
     event.to = jobq__slice_text(status.queue);
     if (status.state == JOBQ_FLOW_FAILED)
-        rc = notice_retried_members(queue->store, event.to, id);
+        rc = apply_pending_retries(queue->store, event.to, id);
     if (rc >= 0)
         rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event);
     if (rc < 0)
@@ -115,12 +120,12 @@ typedef struct {
     jobq__store *store;
     jobq_slice id, home;
     jobq_update_params update;
-    jobq__page_updater update_page; /* or NULL */
-    void *context;
+    jobq__page_updater updater;         /* NULL = jobq__store_update_jobs */
+    void *context;                      /* for the updater */
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
-    bool skips_members;                 /* only callbacks can be retried in a stopped flow */
+    bool callbacks_only;                /* a cancelled or abandoned flow retries no members */
     int64_t affected;
-    bool has_pending_undos; /* a job was not deleted for that reason */
+    bool has_pending_undos; /* a job was kept, because it has yet to compensate its work */
 } dead_job_iterator;
 
 /* Retries or deletes the next page of the jobs that the flow has recorded as dead. Returns 1 if
@@ -144,19 +149,21 @@ static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
     for (size_t i = 0; i < range.count; i++) {
         const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,
                                           range.items[i].key.n - prefix.n);
+        const bool was_cancelled = range.items[i].value.n > 0;
 
         jobq__format(iterator->last_id, sizeof(iterator->last_id), "%.*s", (int)id.n,
                      (const char *)id.p);
-        if (update.action == JOBQ_UPDATE_RETRY && range.items[i].value.n > 0)
-            continue; /* it was cancelled */
+        if (update.action == JOBQ_UPDATE_RETRY && was_cancelled)
+            continue;
+        /* Callbacks are numbered after all members. A malformed id has the index -1. */
         if (jobq__member_index(iterator->id, id) >=
-            (iterator->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
+            (iterator->callbacks_only ? JOBQ__FIRST_CALLBACK_INDEX : 0))
             ids[update.count++] = id;
     }
     update.ids = ids;
     update.results = results;
-    rc = iterator->update_page ? iterator->update_page(iterator->context, &update)
-                               : jobq__store_update_jobs(iterator->store, &update);
+    rc = iterator->updater ? iterator->updater(iterator->context, &update)
+                           : jobq__store_update_jobs(iterator->store, &update);
     if (rc < 0)
         return rc;
 
@@ -189,7 +196,8 @@ int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
     return update_all_pages(&iterator);
 }
 
-/* The journals of the members' queues report the changes to the flow. */
+/* Applies the events of the retried or deleted jobs, so that the flow's summary reflects them.
+ * Errors are ignored, because workers do the same. */
 static void catch_up_queues(const dead_job_iterator *iterator)
 {
     jobq__flow_summary summary;
@@ -204,7 +212,8 @@ static void catch_up_queues(const dead_job_iterator *iterator)
     jobq__error_clear();
 }
 
-/* Ends the retention of a finished flow. The coordinator deletes it once no job needs it. */
+/* Ends the retention of a finished flow, and schedules the task that deletes it once no job needs
+ * it. `user_data` is the flow's id. */
 static void expire_flow(jobq__txn *txn, void *user_data)
 {
     jobq__loaded_flow flow = {.id = *(const jobq_slice *)user_data};
@@ -218,7 +227,8 @@ static void expire_flow(jobq__txn *txn, void *user_data)
                      &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = &flow}, txn->now_ms);
 }
 
-/* Returns 1, 0 if the flow cannot be deleted, or an error code. A discarded flow has to stay. */
+/* Deletes a finished flow. Returns 1, 0 if the flow has to stay, or an error code. A flow of
+ * unknown kind stays because it is unreadable, or is the placeholder from discarded_summary. */
 static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *status)
 {
     int rc = 0;
@@ -234,15 +244,14 @@ static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *stat
     return rc < 0 ? rc : 1;
 }
 
+/* In update.states, JOBQ_DEAD selects the flow's dead jobs, and JOBQ_DONE asks to delete the flow
+ * itself. Returns the number of affected jobs, or an error code. */
 int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
                           jobq__page_updater updater, void *context)
 {
     jobq_flow_status status = {0};
-    dead_job_iterator iterator = {.store = queue->store,
-                                  .id = id,
-                                  .update = update,
-                                  .update_page = updater,
-                                  .context = context};
+    dead_job_iterator iterator = {
+        .store = queue->store, .id = id, .update = update, .updater = updater, .context = context};
     int rc = jobq__flow_find(queue, id, &status);
 
     if (rc == JOBQ_ENOTFOUND)
@@ -251,7 +260,7 @@ int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params u
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
 
     iterator.home = jobq__slice_text(status.queue);
-    iterator.skips_members =
+    iterator.callbacks_only =
         update.action == JOBQ_UPDATE_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
     iterator.update.states &= JOBQ_STATE_BIT(JOBQ_DEAD);
@@ -263,10 +272,12 @@ int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params u
     if (iterator.affected > 0 && !update.dry_run)
         catch_up_queues(&iterator);
     if (update.states & JOBQ_STATE_BIT(JOBQ_DONE)) {
-        rc = delete_flow(&iterator, &status);
-        if (rc < 0)
-            return jobq__count_if_failed(queue, rc);
+        const int deleted = delete_flow(&iterator, &status);
+
+        if (deleted < 0)
+            return jobq__count_if_failed(queue, deleted);
+        if (iterator.affected == 0)
+            return deleted; /* a deleted flow without dead jobs counts as one job */
     }
-    /* A deleted flow without dead jobs counts as one. */
-    return iterator.affected > 0 ? iterator.affected : rc;
+    return iterator.affected;
 }

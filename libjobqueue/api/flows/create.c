@@ -5,18 +5,19 @@
  *
  * A flow can be large, so it is stored in chunks. Each is one commit in its "home" queue, the queue
  * of its first member. The first chunk includes the summary (the flow's state and counters), and
- * the last one "seals" the flow, that is, marks it as complete. A batch is stored while members are
- * added. A chain or graph stays in memory until the end, so that it can be validated first.
+ * the last one "seals" the flow, which says that no more chunks follow. A flow that is never sealed
+ * is stopped as "abandoned". A batch is stored while members are added. A chain or graph stays in
+ * memory until the end, so that it can be validated first.
  *
- * A commit changes only one queue. Members for other queues are stored as events, which are
- * forwarded by the next "round" of the coordinator, the code that advances flows.
+ * A commit changes only one queue. Members for other queues are stored as events, which the
+ * "coordinator" forwards. That is the code that advances flows, and it normally runs in workers.
  *
- * The commits only add data, so they do not need the coordinator's lock (the "claim"), and a web
- * request never waits for a worker. The exception is the first chunk of a flow with the option
- * `id`, its "alias", which must be unique.
+ * The commits only add data, so they do not need the coordinator's lock, and a web request never
+ * waits for a worker. The exception is the first chunk of a flow with the option `id`. That value
+ * must be unique, and is stored as an "alias" of the flow's generated id.
  *
- * A "view" is a handle that writes within the application's transaction (queue->parent is set). No
- * round can see its chunks yet, so it pushes the members for other queues directly.
+ * A "view" is a queue handle that writes within the application's database transaction. The
+ * coordinator cannot see its chunks yet, so it pushes the members for other queues directly.
  */
 #include "api/flows/create.h"
 
@@ -44,7 +45,7 @@ enum {
 
 typedef struct {
     char name[JOBQ__QUEUE_SIZE];
-    int64_t in_chunk; /* the members that the current chunk starts in this queue */
+    int64_t in_chunk; /* the members that the current chunk enqueues in this queue */
 } used_queue;
 
 typedef struct tracked_member {
@@ -62,22 +63,29 @@ struct jobq_flow {
     size_t queue_count;
     char shared_tags[JOBQ__TAG_LIST_SIZE]; /* those of all members, which the callbacks inherit */
     size_t shared_tags_n;
-    /* The current chunk. Jobs for other queues go into `events`, and a round forwards them. */
+    /* The current chunk. Jobs for other queues go into `events`. */
     jobq__txn txn;
     jobq__event_list events;
     size_t chunk_jobs, chunk_bytes;
     int64_t chunk_began_ms;
-    bool is_stored; /* a chunk may have been stored */
-    bool is_closed, is_committed;
-    bool is_dry_run, tracks_members;
-    char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
+    bool has_stored_chunk; /* also set if the reply to a commit was lost */
+    bool is_closed;        /* no member can be added, after the commit or a failure */
+    bool is_committed;     /* jobq_flow_commit has succeeded */
+    bool is_dry_run;       /* members are only validated: on request, or for a duplicate */
+    bool tracks_members;   /* see first_tracked */
+    char given_id[JOBQ_FLOW_ID_SIZE]; /* replaces the generated id (jobq_flow_set_id), or "" */
     char alias[JOBQ_ID_SIZE];         /* the option `id`, or "" */
     bool is_idempotent;
-    bool is_repeated; /* `id` is that of an earlier flow with the alias, and nothing is stored */
+    bool is_duplicate; /* an earlier flow has the alias, and flow->id is now that flow's id */
     /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */
     tracked_member *first_tracked, *last_tracked;
     size_t tracked_count, tracked_stored;
 };
+
+static bool is_view(const jobq_queue *queue)
+{
+    return queue->parent != NULL;
+}
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
@@ -107,7 +115,7 @@ static int check_options(const jobq_message *message)
 int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push)
 {
-    /* A job that the store would reject must be refused now, and not in a later round. */
+    /* A job that the store would reject must be refused now, and not when it is enqueued. */
     const int64_t max_body = (int64_t)jobq__store_driver(store)->max_body;
     int rc = check_options(message);
 
@@ -122,7 +130,7 @@ int jobq__member_prepare(const jobq__store *store, jobq_message *message, const 
     if (rc < 0)
         return rc;
     jobq__member_id(link.id, index, push->queue, message->id);
-    push->journaled = true;
+    push->journaled = true; /* the store logs the job's end, which advances the flow */
     return 0;
 }
 
@@ -162,7 +170,7 @@ static int check_member(const jobq_flow *flow, const char *key, const char *cons
 }
 
 /* Returns NULL, with the last error set, if the flow would use too many queues. */
-static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
+static used_queue *find_or_add_queue(jobq_flow *flow, jobq_slice name)
 {
     used_queue *used = flow->queues;
 
@@ -182,10 +190,10 @@ static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
 
 /* Handles an alias that already belongs to the flow `owner`. With the option `idempotent`, the
  * caller gets that flow's id and nothing is stored. Otherwise the transaction fails. */
-static void report_repetition(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
+static void handle_taken_alias(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
 {
-    /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
-     * the members that did run. */
+    /* An abandoned owner is an error even with `idempotent`. Success would hide that some of its
+     * members never run, and a new flow would repeat those that did. */
     if (!flow->is_idempotent || is_abandoned) {
         jobq__txn_fail(
             txn, jobq__error_set_subject(
@@ -198,11 +206,12 @@ static void report_repetition(jobq_flow *flow, jobq__txn *txn, jobq_slice owner,
         return;
     }
     memcpy(flow->id, owner.p, owner.n);
-    flow->is_repeated = flow->is_dry_run = true;
+    flow->is_duplicate = flow->is_dry_run = true;
 }
 
-/* Sets `is_repeated`, or fails the transaction, if another flow has the alias. */
-static void check_alias(jobq_flow *flow, jobq__txn *txn)
+/* Looks the alias up, and calls handle_taken_alias if it belongs to a flow that has not expired.
+ * Errors are left in the transaction. */
+static void resolve_alias(jobq_flow *flow, jobq__txn *txn)
 {
     jobq__flow_summary summary = {0};
     jobq_slice owner;
@@ -219,28 +228,31 @@ static void check_alias(jobq_flow *flow, jobq__txn *txn)
     if (jobq__flow_summary_get(txn, owner, &summary) &&
         jobq__flow_is_expired(&summary, txn->now_ms))
         return;
-    report_repetition(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
+    handle_taken_alias(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
 }
 
-/* Commits the first chunk together with the alias. */
+/* Adds the alias and the first chunk to `txn`, which holds the coordinator's lock. A view writes
+ * aliases without that lock, so the commit also requires the alias to be unchanged (`expected`),
+ * and starts again instead of waiting for a view's transaction (`no_wait`). */
 static void store_with_alias(jobq__txn *txn, void *user_data)
 {
     jobq_flow *flow = user_data;
     jobq_slice key, previous;
 
-    check_alias(flow, txn);
-    if (flow->is_repeated)
+    resolve_alias(flow, txn);
+    if (flow->is_duplicate)
         return;
     key = jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
     previous = jobq__txn_get(txn, key);
     txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
     jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
     jobq__txn_merge(txn, &flow->txn);
-    txn->commit.must_fit = txn->commit.no_wait = true; /* a view may have written the alias */
+    txn->commit.must_fit = txn->commit.no_wait = true;
 }
 
-/* A view must not hold the claim until the application commits. It writes the alias on the
- * condition that nobody else has done so since the check. */
+/* Stores the alias and the first chunk through a view. A view cannot take the coordinator's lock,
+ * because it would hold it until the application commits. It writes the alias with a
+ * compare-and-swap instead. The local `txn` only reads and encodes, and is never committed. */
 static int store_with_alias_in_view(jobq_flow *flow)
 {
     jobq_slice key, previous, ours, current = {0}, owner;
@@ -248,24 +260,25 @@ static int store_with_alias_in_view(jobq_flow *flow)
     int rc;
 
     jobq__txn_init(&txn, flow->queue->store, flow->txn.queue);
-    check_alias(flow, &txn);
+    resolve_alias(flow, &txn);
     key = jobq__txn_key(&txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
     previous = jobq__txn_get(&txn, key);
     jobq__flow_alias_put(&txn, flow->summary.alias, flow->summary.id);
     ours = jobq__txn_get(&txn, key);
-    if (!txn.error && !flow->is_repeated)
+    if (!txn.error && !flow->is_duplicate)
         jobq__txn_fail(&txn, jobq__view_swap_key(flow->queue, txn.queue, (jobq_kv){key, ours},
                                                  previous, &txn.batch, &current));
-    if (!txn.error && !flow->is_repeated && !jobq__slice_equal(current, ours)) {
+    if (!txn.error && !flow->is_duplicate && !jobq__slice_equal(current, ours)) {
+        /* Another producer has won the race. Decode its value to find its flow. */
         jobq__txn_put(&txn, key, current);
         if (jobq__flow_alias_get(&txn, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
-            report_repetition(flow, &txn, owner, /* is_abandoned */ false);
+            handle_taken_alias(flow, &txn, owner, /* is_abandoned */ false);
         else
-            check_alias(flow, &txn); /* reports the damage */
+            resolve_alias(flow, &txn); /* reports the damage */
     }
     rc = txn.error;
     jobq__txn_free(&txn);
-    return rc < 0 || flow->is_repeated ? rc : jobq__txn_commit(&flow->txn);
+    return rc < 0 || flow->is_duplicate ? rc : jobq__txn_commit(&flow->txn);
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -274,7 +287,7 @@ static void begin_chunk(jobq_flow *flow)
 {
     jobq__txn_free(&flow->txn);
     jobq__txn_init(&flow->txn, flow->queue->store, jobq__slice_text(flow->home));
-    flow->txn.commit.must_fit = true;
+    flow->txn.commit.must_fit = true; /* store nothing if the queue's capacity is exceeded */
     jobq__buf_reset(&flow->events.events);
     flow->events.count = flow->chunk_jobs = flow->chunk_bytes = 0;
     flow->chunk_began_ms = jobq__clock_mono_ms();
@@ -297,14 +310,15 @@ static jobq_slice encode_queues(jobq_flow *flow)
     return jobq__txn_encoded(&flow->txn);
 }
 
-/* The commit checks the capacity of the home queue. For other queues, and in a view, this check
- * comes first, so concurrent producers can exceed their capacity by a chunk. */
+/* Fails if the chunk's members do not fit into this queue. The home queue is left to the commit,
+ * which checks it atomically, except in a view. The check here is not atomic, so concurrent
+ * producers can exceed a capacity by a chunk. */
 static int check_capacity(jobq_flow *flow, const used_queue *used)
 {
     jobq_queue *queue = flow->queue;
     const jobq_slice name = jobq__slice_text(used->name);
 
-    if (strcmp(used->name, flow->home) == 0 && !queue->parent)
+    if (strcmp(used->name, flow->home) == 0 && !is_view(queue))
         return 0;
     return jobq__capacity_check(queue->store, name, used->in_chunk);
 }
@@ -322,7 +336,8 @@ static int add_summary(jobq_flow *flow, bool is_last)
 
         if (!flow->callbacks[which])
             continue;
-        if (is_last || summary->kind != JOBQ_FLOW_BATCH) /* otherwise further members may follow */
+        /* The tags that all members share are known only if all members have been added. */
+        if (is_last || summary->kind != JOBQ_FLOW_BATCH)
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
         rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push);
@@ -344,8 +359,10 @@ static int add_summary(jobq_flow *flow, bool is_last)
     return 0;
 }
 
-/* Discards the chunk if the flow has been cancelled. Its members then count as skipped. */
-static int check_still_wanted(jobq_flow *flow)
+/* Reads the stored summary before each chunk but the first. If the flow was cancelled meanwhile,
+ * this empties the chunk, whose members then count as skipped. Returns 0, or an error code if the
+ * flow is unreadable or no longer accepts chunks. */
+static int drop_chunk_if_stopped(jobq_flow *flow)
 {
     jobq__flow_summary stored;
     const bool exists = jobq__flow_summary_get(&flow->txn, flow->summary.id, &stored);
@@ -364,6 +381,8 @@ static int check_still_wanted(jobq_flow *flow)
     return 0;
 }
 
+/* Commits the current chunk. The first one also registers the home queue as having flows, and
+ * stores the alias. Returns 0 or an error code. */
 static int commit_chunk(jobq_flow *flow)
 {
     jobq_queue *queue = flow->queue;
@@ -371,19 +390,19 @@ static int commit_chunk(jobq_flow *flow)
     int rc;
 
     jobq__event_list_append(&flow->events, &flow->txn);
-    if (!flow->is_stored && !flow->txn.error)
+    if (!flow->has_stored_chunk && !flow->txn.error)
         jobq__txn_fail(&flow->txn,
                        jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
-    if (!flow->alias[0] || flow->is_stored || flow->txn.error)
+    if (!flow->alias[0] || flow->has_stored_chunk || flow->txn.error)
         rc = jobq__txn_commit(&flow->txn);
-    else if (queue->parent)
+    else if (is_view(queue))
         rc = store_with_alias_in_view(flow);
     else
         rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
-    if (flow->is_repeated)
+    if (flow->is_duplicate)
         return 0;
 
-    flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
+    flow->has_stored_chunk |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)
         return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
     if (rc == JOBQ_EEXISTS)
@@ -409,22 +428,26 @@ static int check_capacities(jobq_flow *flow)
     return rc;
 }
 
-/* A round could not see what a view has written, so that is left to the workers. */
-static void catch_up(const jobq_flow *flow, int64_t timeout_ms)
+/* Applies the home queue's pending events now. A view leaves that to the workers, because its
+ * writes are not visible until the application commits. */
+static void run_coordinator(const jobq_flow *flow, int64_t timeout_ms)
 {
-    if (!flow->queue->parent)
+    if (!is_view(flow->queue))
         jobq__coordinator_catch_up(flow->queue->store, jobq__slice_text(flow->home), timeout_ms);
 }
 
+/* Completes the current chunk with the summary or a progress event, and commits it. */
 static int write_chunk(jobq_flow *flow, bool is_last)
 {
-    const bool is_first = !flow->is_stored;
-    int rc = is_first ? add_summary(flow, is_last) : check_still_wanted(flow);
+    const bool is_first = !flow->has_stored_chunk;
+    int rc = is_first ? add_summary(flow, is_last) : drop_chunk_if_stopped(flow);
     /* The home queue may have no worker to forward jobs, or to finish an empty flow. */
-    const bool needs_round = flow->events.count > 0 || (is_last && flow->chunk_jobs == 0);
+    const bool needs_coordinator = flow->events.count > 0 || (is_last && flow->chunk_jobs == 0);
 
     rc = rc < 0 ? rc : check_capacities(flow);
-    if (!is_first || !is_last || needs_round)
+    /* This event lets the coordinator update the summary. `index` is the number of members so far,
+     * and `count` that of the enqueued ones which the summary does not include yet. */
+    if (!is_first || !is_last || needs_coordinator)
         add_event(flow, &(jobq__flow_event){.type = is_last ? JOBQ__FLOW_EVENT_SEAL
                                                             : JOBQ__FLOW_EVENT_CHUNK,
                                             .to = flow->txn.queue,
@@ -433,14 +456,16 @@ static int write_chunk(jobq_flow *flow, bool is_last)
                                             .count = is_first ? 0 : (int64_t)flow->chunk_jobs,
                                             .data = encode_queues(flow)});
     rc = jobq__count_if_failed(flow->queue, rc < 0 ? rc : commit_chunk(flow));
-    if (rc == 0 && (needs_round || (is_last && !is_first)))
-        catch_up(flow, /* timeout_ms */ 0);
+    if (rc == 0 && (needs_coordinator || (is_last && !is_first)))
+        run_coordinator(flow, /* timeout_ms */ 0);
     return rc;
 }
 
-static int store_chunk(jobq_flow *flow, bool is_last)
+/* Writes the current chunk, unless this is a dry run, and begins the next. An error closes the
+ * flow. */
+static int finish_chunk(jobq_flow *flow, bool is_last)
 {
-    /* Encoding the summary validates the callbacks. */
+    /* A dry run still encodes the summary, because that validates the callbacks. */
     const int rc = flow->is_dry_run ? add_summary(flow, is_last) : write_chunk(flow, is_last);
 
     if (rc == 0 && !flow->is_dry_run && (is_last || flow->summary.kind == JOBQ_FLOW_BATCH))
@@ -457,30 +482,31 @@ static int make_room(jobq_flow *flow)
                          !jobq__txn_has_room(&flow->txn) ||
                          jobq__clock_mono_ms() - flow->chunk_began_ms >= CHUNK_AGE_MS;
 
-    return is_full ? store_chunk(flow, /* is_last */ false) : 0;
+    return is_full ? finish_chunk(flow, /* is_last */ false) : 0;
 }
 
 /* Adds a member without dependencies to the chunk. `encoded` must last until the commit. */
-static void start_member(jobq_flow *flow, jobq_slice encoded)
+static void enqueue_member(jobq_flow *flow, jobq_slice encoded)
 {
     jobq__decoder in = jobq__decoder_of(encoded);
     used_queue *used;
     jobq_push push;
 
     jobq__decode_push(&in, &push);
-    used = in.failed ? NULL : use_queue(flow, push.queue);
+    used = in.failed ? NULL : find_or_add_queue(flow, push.queue);
     if (!used)
         return; /* the transaction is out of memory, so its commit fails */
     used->in_chunk++;
     flow->chunk_jobs++;
     flow->chunk_bytes += encoded.n;
-    if (flow->queue->parent || jobq__slice_equal(push.queue, flow->txn.queue))
+    if (is_view(flow->queue) || jobq__slice_equal(push.queue, flow->txn.queue))
         jobq__txn_push(&flow->txn, &push);
     else
         add_event(flow, &(jobq__flow_event){
                             .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = encoded});
 }
 
+/* Reduces flow->shared_tags to those that one more member also has. */
 static void narrow_shared_tags(jobq_flow *flow, jobq_slice tags, bool is_first)
 {
     if (is_first && tags.n > 0)
@@ -489,7 +515,8 @@ static void narrow_shared_tags(jobq_flow *flow, jobq_slice tags, bool is_first)
         is_first ? tags.n : jobq__tags_intersect(flow->shared_tags, flow->shared_tags_n, tags);
 }
 
-/* All nodes are stored before the first member starts, so that a member finds its dependents. */
+/* Validates a chain or graph and adds it to the chunks. All members are stored before those without
+ * dependencies are enqueued, so that one which finishes early finds its dependents. */
 static int store_graph(jobq_flow *flow)
 {
     jobq__graph *graph = &flow->graph;
@@ -508,7 +535,7 @@ static int store_graph(jobq_flow *flow)
         if (graph->members[i].dependency_count == 0) {
             rc = make_room(flow);
             if (rc == 0)
-                start_member(flow, graph->members[i].push);
+                enqueue_member(flow, graph->members[i].push);
         }
     }
     return rc;
@@ -631,7 +658,9 @@ jobq_info *jobq_flow_next_stored(jobq_flow *flow)
     return take_tracked(flow);
 }
 
-static int choose_home(jobq_flow *flow, const char *queue, const char *name)
+/* Sets the flow's home queue, name and id, and begins its first chunk. `queue` and `name` are those
+ * of the first member. */
+static int begin_flow(jobq_flow *flow, const char *queue, const char *name)
 {
     jobq__format(flow->home, sizeof(flow->home), "%s", queue);
     jobq__format(flow->name, sizeof(flow->name), "%s", name);
@@ -644,8 +673,9 @@ static int choose_home(jobq_flow *flow, const char *queue, const char *name)
 
     flow->summary.id = jobq__slice_text(flow->id);
     begin_chunk(flow);
-    if (flow->alias[0]) /* a repetition then succeeds even if the queue is full */
-        check_alias(flow, &flow->txn);
+    /* Detecting a duplicate this early lets an idempotent push succeed even in a full queue. */
+    if (flow->alias[0])
+        resolve_alias(flow, &flow->txn);
     return jobq__count_if_failed(flow->queue, flow->txn.error);
 }
 
@@ -657,7 +687,7 @@ static int add_to_batch(jobq_flow *flow, const jobq_push *push, jobq_slice tags)
         return rc;
     narrow_shared_tags(flow, tags, flow->summary.created == 0);
     jobq__encode_push(jobq__txn_encoder(&flow->txn), push);
-    start_member(flow, jobq__txn_encoded(&flow->txn));
+    enqueue_member(flow, jobq__txn_encoded(&flow->txn));
     return flow->txn.error;
 }
 
@@ -679,15 +709,15 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *message, const char *key, const
     if (rc < 0)
         return rc;
     if (flow->summary.created == 0)
-        rc = choose_home(flow, jobq_message_queue(message, flow->queue),
-                         jobq__buf_text(&message->name));
+        rc = begin_flow(flow, jobq_message_queue(message, flow->queue),
+                        jobq__buf_text(&message->name));
     if (rc < 0)
         return rc;
 
     rc = prepare_job(flow, message, key, flow->summary.created, &push);
     if (rc < 0)
         return rc;
-    if (!use_queue(flow, push.queue))
+    if (!find_or_add_queue(flow, push.queue))
         return JOBQ_ELIMIT;
     if (flow->summary.kind == JOBQ_FLOW_BATCH)
         rc = add_to_batch(flow, &push, jobq__message_tags(message, tags));
@@ -710,10 +740,10 @@ int jobq_flow_commit(jobq_flow *flow)
     if (rc < 0)
         return rc;
     if (flow->summary.created == 0)
-        rc = choose_home(flow, jobq_queue_default(flow->queue), /* name */ "");
+        rc = begin_flow(flow, jobq_queue_default(flow->queue), /* name */ "");
     if (rc == 0 && flow->summary.kind != JOBQ_FLOW_BATCH)
         rc = store_graph(flow);
-    rc = rc < 0 ? rc : store_chunk(flow, /* is_last */ true);
+    rc = rc < 0 ? rc : finish_chunk(flow, /* is_last */ true);
     flow->is_closed = true;
     flow->is_committed = rc == 0;
     return rc;
@@ -735,7 +765,7 @@ static void abandon(jobq_flow *flow)
 
     jobq__error_save(&cause);
     if (jobq__flow_send(flow->queue->store, &event) == 0)
-        catch_up(flow, JOBQ__CATCH_UP_MS);
+        run_coordinator(flow, JOBQ__CATCH_UP_MS);
     jobq__error_restore(&cause);
 }
 
@@ -743,7 +773,7 @@ void jobq_flow_free(jobq_flow *flow)
 {
     if (!flow)
         return;
-    if (flow->is_stored && !flow->is_committed)
+    if (flow->has_stored_chunk && !flow->is_committed)
         abandon(flow);
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
         jobq_message_free(flow->callbacks[which]);

@@ -10,9 +10,10 @@
 
 #include "core/client/message.h"
 
-/* Validates and encodes a member or callback like jobq__message_prepare. `push` borrows from the
- * message. The job's id is derived from the flow's id and `index`. This clears message->inherited,
- * which the caller may have set. */
+/* Validates a member or callback and encodes it into `push`, which borrows from the message. `link`
+ * identifies the flow. The job's id is derived from the flow's id and `index`, its number in the
+ * flow. Tags that the caller has put in message->inherited apply to this call only. Returns 0 or an
+ * error code. */
 int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push);
 /* Copies the job's W3C trace context, so that all members of a flow belong to one trace. It is left

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds the flows (chains, batches and graphs) that need attention, for "jobqueue doctor": those
- * that are stalled, unreadable or overdue for deletion.
+ * that are stalled, unreadable or overdue for deletion. jobq__flows_prune deletes the last kind.
  *
- * A flow advances when a worker processes the journals (event logs) of its queues, in a "round". An
- * unfinished flow that has not changed for IDLE_MS is stalled if such work waits in a queue without
- * a worker, or if its queues have neither jobs nor such work. Only the queues are examined, so the
- * cost does not depend on the number of jobs.
+ * A flow's state is in a "summary" record, which is stored with its "home" queue. The flow advances
+ * when workers process the events (such as "job done") and timers of the queues that it uses. An
+ * unfinished flow that has not changed for IDLE_MS is stalled in these cases:
+ *
+ * - One of its queues has unprocessed events and no worker.
+ * - Its queues have no jobs, and one of them has a due timer and no worker.
+ * - Its queues have no jobs, events or due timers, so nothing could advance it.
+ *
+ * Only the queues are examined, so the cost does not depend on the number of jobs.
  */
 #include <stdarg.h>
 
@@ -18,15 +23,21 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { MAX_FLOWS = 500, MAX_TIMERS = 100, IDLE_MS = 60000, SOON_MS = 1000, PRUNE_MS = 60000 };
+enum {
+    MAX_FLOWS = 500,  /* examined per queue */
+    MAX_TIMERS = 100, /* examined per queue */
+    IDLE_MS = 60000,
+    SOON_MS = 1000,  /* a timer this close counts as due */
+    PRUNE_MS = 60000 /* the time limit for pruning one queue */
+};
 
 typedef struct queue_state {
     struct queue_state *next;
     jobq_slice name;
-    bool is_served;   /* it has a live worker */
-    bool has_jobs;    /* waiting or reserved ones */
-    bool has_entries; /* in its journal */
-    bool is_due;      /* a timer or an undelivered message needs a round */
+    bool is_served;  /* it has a live worker */
+    bool has_jobs;   /* waiting or reserved ones */
+    bool has_events; /* unprocessed ones */
+    bool is_due;     /* a timer is due, or a message for another queue is unsent */
 } queue_state;
 
 /* The check of one home queue. */
@@ -56,7 +67,8 @@ static void report(health_check *check, jobq_finding_severity severity, jobq_sli
     check->found(check->user_data, &(jobq_finding){severity, "flows", text, advice});
 }
 
-/* Reads a page of keys that consist of `kind` and a flow's id. The keys are reduced to the ids. */
+/* Reads up to MAX_FLOWS keys that consist of the byte `kind` and a flow's id. In the result, each
+ * key is only the id. */
 static jobq_kv_range read_ids(jobq__txn *txn, jobq__key_kind kind)
 {
     jobq_kv_range page =
@@ -88,8 +100,9 @@ static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
     return list.last.p != NULL;
 }
 
-/* The counts tell only whether there are reserved jobs, and any unfinished ones. A queue is counted
- * only if it seems empty, because a job that changes its state can escape the listings. */
+/* Finds out cheaply whether the queue has reserved jobs, or else any waiting ones. The result is
+ * not exact: 1 stands for "some", and `ready` for any waiting state. Only a queue that seems empty
+ * is really counted, because a job that changes its state between two probes escapes both. */
 static jobq_counts probe_jobs(jobq__txn *txn, jobq_slice queue)
 {
     jobq_counts counts = {0};
@@ -104,8 +117,8 @@ static jobq_counts probe_jobs(jobq__txn *txn, jobq_slice queue)
     return counts;
 }
 
-/* A job that ends leaves a journal entry, so the journal is read after the counts. Returns NULL
- * after an error. */
+/* Returns the state of a queue, which is cached in `check`, or NULL after an error. The events are
+ * read after the jobs, so that a job which ends in between is seen as one or the other. */
 static const queue_state *read_queue(health_check *check, jobq_slice name)
 {
     jobq__txn *txn = &check->txn;
@@ -130,19 +143,19 @@ static const queue_state *read_queue(health_check *check, jobq_slice name)
         .name = name,
         .is_served = jobq__is_served(check->workers, name, counts.reserved > 0),
         .has_jobs = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
-        .has_entries = read.entry_count > 0,
+        .has_events = read.entry_count > 0,
         .is_due = read.wake_at_ms > 0 && read.wake_at_ms <= read.now_ms + SOON_MS};
     check->queues = state;
     return state;
 }
 
-/* Returns whether the flow is stalled. *waits_for_out is then the queue that needs a worker, or
- * absent if no worker could advance the flow. */
+/* Applies the rules in the file's header to the home queue and the members' queues. If the flow is
+ * stalled, *waits_for_out is the queue that needs a worker, or a NULL slice if none would help. */
 static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
                        jobq_slice *waits_for_out)
 {
     jobq_slice names = summary->queues, name = check->txn.queue;
-    bool has_jobs = false, needs_round = false;
+    bool has_jobs = false, has_pending_work = false;
 
     *waits_for_out = jobq__slice(NULL, 0);
     do {
@@ -150,27 +163,29 @@ static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
 
         if (!state)
             return false;
-        if (!state->is_served && (state->has_entries || state->is_due))
+        if (!state->is_served && (state->has_events || state->is_due))
             *waits_for_out = name;
-        if (!state->is_served && state->has_entries)
+        if (!state->is_served && state->has_events)
             return true;
         has_jobs |= state->has_jobs;
-        needs_round |= state->has_entries || state->is_due;
+        has_pending_work |= state->has_events || state->is_due;
     } while (jobq__flow_next_queue(&names, &name));
     if (has_jobs)
         return false;
     if (waits_for_out->p)
         return true;
     /* A flow that is not sealed is still receiving members from its creator. */
-    return !needs_round && summary->is_sealed;
+    return !has_pending_work && summary->is_sealed;
 }
 
+/* A flow that seems stalled. `waits_for` is from is_stalled. */
 typedef struct {
     jobq_slice id, waits_for;
     int64_t changed_at_ms;
 } suspect;
 
-/* The queues were read after the summaries, so a flow that has changed since is not stalled. */
+/* Reads the suspects' summaries again, and reports those that are unchanged. The others have
+ * advanced while their queues were being examined. */
 static void report_unchanged(health_check *check, const suspect *suspects, size_t count)
 {
     jobq__flow_summary summary;
@@ -231,6 +246,8 @@ static void check_unfinished(health_check *check)
 
 /* ---- damaged and expired flows --------------------------------------------------------------- */
 
+/* Reports the flows in which a worker has met a damaged record. It has left a key for each, whose
+ * value names that record. */
 static void check_damaged(health_check *check)
 {
     const jobq_kv_range page = read_ids(&check->txn, JOBQ__KEY_DAMAGED_FLOW);
@@ -246,7 +263,8 @@ static void check_damaged(health_check *check)
     }
 }
 
-/* Returns the flow whose deletion is overdue the longest, if that is more than `margin_ms`. */
+/* Returns the id of the flow whose deletion is most overdue, or a NULL slice if none is overdue by
+ * at least `margin_ms`. */
 static jobq_slice find_expired(jobq__txn *txn, int64_t margin_ms)
 {
     jobq_kv_range range = jobq__timers_range(txn, MAX_TIMERS);
@@ -289,7 +307,8 @@ int jobq__flows_prune(jobq__store *store)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-/* One queue that cannot be read must not hide the others. Fails if the store is down. */
+/* Reports the last error as a finding, so that one unreadable queue does not hide the others.
+ * Returns an error code instead if the whole store is down, which reading its clock tests. */
 static int report_unchecked(health_check *check)
 {
     char text[1024];

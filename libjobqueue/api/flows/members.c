@@ -39,7 +39,7 @@ typedef struct {
     jobq_flow_members *out;
 } listing;
 
-/* Returns NULL for an absent slice, or after recording that memory ran out. */
+/* Copies a string. Returns NULL for a NULL slice, or after failing list->txn for lack of memory. */
 static const char *copy_to(listing *list, jobq__arena *arena, jobq_slice text)
 {
     const char *copy = text.p ? jobq__arena_copy(arena, text.p, text.n) : NULL;
@@ -49,12 +49,14 @@ static const char *copy_to(listing *list, jobq__arena *arena, jobq_slice text)
     return copy;
 }
 
-/* The copy lives as long as the transaction, because the member may not be selected. */
-static const char *copy_text(listing *list, jobq_slice text)
+/* Copies a string for the life of list->txn. append_member makes lasting copies, but only for the
+ * members that pass the filter. */
+static const char *copy_temporary(listing *list, jobq_slice text)
 {
     return copy_to(list, &list->txn.batch.arena, text);
 }
 
+/* Returns an empty entry for members of a batch and for added members, which have no outline. */
 static jobq__outline_entry read_outline(listing *list, int64_t index)
 {
     if (list->summary->kind == JOBQ_FLOW_BATCH || index >= JOBQ__FIRST_ADDED_INDEX)
@@ -62,9 +64,10 @@ static jobq__outline_entry read_outline(listing *list, int64_t index)
     return jobq__outline_get(&list->txn, list->summary->id, index);
 }
 
+/* Returns the key by which the application refers to a member. The default is its number. */
 static const char *copy_key(listing *list, int64_t index, jobq_slice key)
 {
-    return copy_text(list, key.p ? key : jobq__member_default_key(&list->txn, index));
+    return copy_temporary(list, key.p ? key : jobq__member_default_key(&list->txn, index));
 }
 
 static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
@@ -72,8 +75,8 @@ static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jo
     char id[JOBQ__MEMBER_ID_SIZE];
 
     jobq__member_id(list->summary->id, index, queue, id);
-    member->queue = copy_text(list, queue);
-    member->job_id = copy_text(list, jobq__slice_text(id));
+    member->queue = copy_temporary(list, queue);
+    member->job_id = copy_temporary(list, jobq__slice_text(id));
 }
 
 /* Fills in what the outline says about the member. */
@@ -95,13 +98,15 @@ static void describe_member(listing *list, jobq_flow_member *member, int64_t ind
     member->after = after;
     member->after_count = count;
     member->key = copy_key(list, index, entry.key);
-    member->name = copy_text(list, entry.name);
+    member->name = copy_temporary(list, entry.name);
     if (entry.queue.p)
         set_queue(list, member, index, entry.queue);
 }
 
-/* Returns whether the queue has the member's job, and then takes the member's state from it. */
-static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+/* Looks for the member's job in `queue`. If it is there, this copies its state, name, error, queue
+ * and id into the member, and returns true. */
+static bool fill_from_job_in(listing *list, jobq_flow_member *member, int64_t index,
+                             jobq_slice queue)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
     jobq_batch batch = {0};
@@ -115,8 +120,8 @@ static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index
     is_found = rc >= 0 && batch.first;
     if (is_found) {
         member->state = jobq_state_name((jobq_state)batch.first->state);
-        member->name = copy_text(list, batch.first->name);
-        member->error = copy_text(list, jobq__failure_text(&list->txn, batch.first));
+        member->name = copy_temporary(list, batch.first->name);
+        member->error = copy_temporary(list, jobq__failure_text(&list->txn, batch.first));
         set_queue(list, member, index, queue);
     } else if (rc != JOBQ_ENOTFOUND) {
         jobq__txn_fail(&list->txn, rc);
@@ -125,22 +130,24 @@ static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index
     return is_found;
 }
 
-/* Like find_in_queue, but tries each queue of the flow if that of the member is unknown. */
-static bool find_job(listing *list, jobq_flow_member *member, int64_t index)
+/* Like fill_from_job_in, but tries each queue of the flow if that of the member is unknown. */
+static bool fill_from_job(listing *list, jobq_flow_member *member, int64_t index)
 {
     jobq_slice queues = list->summary->queues, queue;
 
     if (member->queue)
-        return find_in_queue(list, member, index, jobq__slice_text(member->queue));
+        return fill_from_job_in(list, member, index, jobq__slice_text(member->queue));
     while (jobq__flow_next_queue(&queues, &queue))
-        if (find_in_queue(list, member, index, queue))
+        if (fill_from_job_in(list, member, index, queue))
             return true;
     return false;
 }
 
-/* Returns whether a member that has no job, result or node was enqueued, and so must be done. A
- * batch enqueues its members in order and stores no empty results. In another flow that is fully
- * stored ("sealed") and unfinished, such a member has just ended and its result will follow. */
+/* Decides whether a member that has no job, result or node was ever enqueued, and so must be done.
+ *
+ * A batch stores no empty results, but it enqueues its members in order, so the count tells. In a
+ * chain or graph that is fully stored ("sealed") and unfinished, such a member has just ended, and
+ * its result is about to be stored. */
 static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 {
     if (summary->kind == JOBQ_FLOW_BATCH)
@@ -159,7 +166,8 @@ static bool selects_failures(const listing *list)
     return list->state && (strcmp(list->state, "dead") == 0 || strcmp(list->state, "deleted") == 0);
 }
 
-/* Returns NULL if the state depends on the member's job. */
+/* Returns "unreadable" or "skipped" if the member's records say so. Otherwise returns NULL, and the
+ * caller must work out the state. */
 static const char *state_without_job(jobq_slice result, jobq__node node)
 {
     if (node.is_damaged || jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
@@ -199,7 +207,7 @@ static void read_state(listing *list, jobq_flow_member *member)
         member->state = state_without_job(result, node);
     if (member->state || (selects_failures(list) && !has_failed))
         return;
-    if (needs_job && find_job(list, member, index))
+    if (needs_job && fill_from_job(list, member, index))
         return;
 
     /* A failed member whose dead job still exists was found above. */
@@ -254,7 +262,8 @@ static void read_members(listing *list, int64_t first_position, size_t count)
     }
 }
 
-/* Results and nodes can be large, so each transaction holds those of only a few members. */
+/* Fills list->out with the matching members after the position `after`. Results and nodes can be
+ * large, so it reads them in groups and frees each group's transaction before the next. */
 static int read_page(jobq__txn *flow_txn, listing *list, int64_t after)
 {
     const int64_t last = list->summary->created + list->summary->added - 1;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a running member or callback can do with its flow: read results and add members. These calls
- * use the store connection of the job's owner.
+ * What a running job can do with its flow: read the results of other jobs, and add jobs. A flow is
+ * a chain, batch or graph of jobs, which are its "members". Its data is stored with its "home"
+ * queue.
  *
- * A flow is a chain, batch or graph of jobs, which are its "members".
+ * These calls borrow the store connection of the worker or handle that has reserved the job.
  */
 #include <jobqueue/sys/view.h>
 #include <string.h>
@@ -14,7 +15,8 @@
 #include "core/job/origin.h"
 #include "orchestration/coordinator/txn/outbox.h"
 
-/* Returns -1 if the job is not in a flow. */
+/* Returns the job's number in its flow, or -1 if it is in none. Callbacks (then, catch, finally)
+ * are numbered from JOBQ__FIRST_CALLBACK_INDEX. */
 static int64_t index_of(const jobq_job *job)
 {
     return job ? jobq__member_index(job->header.flow.id, jobq__slice_text(job->id)) : -1;
@@ -85,7 +87,8 @@ static int set_origin(const jobq_job *job, jobq_message *message)
     return rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
 }
 
-/* The flow assigns the member's index and id later. */
+/* Validates and encodes a new member, which inherits the trace and tags of `job`. The index 0 is a
+ * placeholder, and the id is cleared, because the flow assigns both when it receives the member. */
 static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *message,
                          jobq_push *push)
 {
@@ -105,8 +108,9 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
     return rc;
 }
 
-/* Sends the members from *position on, as far as they fit into one message. They go through the
- * journal of the job's own queue, so that the flow learns of them before the job's end. */
+/* Sends as many members as fit into one write, starting at *position, which it advances. They go
+ * through the event log of the job's own queue. The job's end is logged there too, so the flow
+ * cannot finish before it has learned of them. */
 static int send_added(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
                       size_t n, size_t *position)
 {
@@ -172,6 +176,7 @@ int jobq_job_add_members(jobq_job *job, jobq_message *const *messages, size_t n)
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
+/* Adds the members through `view`, a handle that writes within the application's transaction. */
 int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *messages, size_t n)
 {
     const int rc = check_can_add(job, messages, n);

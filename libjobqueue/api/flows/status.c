@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the status and results of flows. A flow's summary (its state and counters) is a key of its
- * home queue, which is the queue of its first member.
+ * Finds, lists and waits for flows, and reads their results. A flow is a chain, batch or graph of
+ * jobs, which are its "members".
  *
- * A flow is a chain, batch or graph of jobs, which are its "members".
+ * A flow's state and counters are in its "summary". That record is in the key-value map of its
+ * "home" queue, the queue of its first member. The flow's id contains a hash of that queue's
+ * name.
  */
 #include <string.h>
 
@@ -40,7 +42,7 @@ static void copy_string(char *out, size_t size, jobq_slice from)
     jobq__format(out, size, "%.*s", (int)from.n, from.p ? (const char *)from.p : "");
 }
 
-static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice home)
+static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, jobq_slice home)
 {
     jobq_flow_status status = {.kind = (jobq_flow_kind)summary->kind,
                                .state = (jobq_flow_state)summary->state,
@@ -61,14 +63,15 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
         copy_string(status.failed_name, sizeof(status.failed_name), summary->failure.name);
         copy_string(status.failed_error, sizeof(status.failed_error), summary->failure.error);
     }
+    /* Once the flow is no longer running, the members that it never enqueued count as skipped. */
     status.skipped =
         status.state == JOBQ_FLOW_RUNNING ? 0 : status.total - summary->started + summary->skipped;
     status.pending = status.total - status.done - status.failed - status.skipped;
     return status;
 }
 
-/* `value` is the stored summary. */
-static jobq_flow_status describe_stored(jobq_slice id, jobq_slice value, jobq_slice home)
+/* Decodes the stored summary `value`. A damaged one gives the state JOBQ_FLOW_UNREADABLE. */
+static jobq_flow_status decode_status(jobq_slice id, jobq_slice value, jobq_slice home)
 {
     jobq__flow_summary summary;
 
@@ -77,7 +80,7 @@ static jobq_flow_status describe_stored(jobq_slice id, jobq_slice value, jobq_sl
                                        .kind = JOBQ_FLOW_UNKNOWN,
                                        .state = JOBQ_FLOW_UNREADABLE,
                                        .created_at_ms = jobq__flow_id_time_ms(id)};
-    return describe(&summary, home);
+    return status_from_summary(&summary, home);
 }
 
 int jobq__flow_not_found(jobq_slice id)
@@ -106,14 +109,14 @@ static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_
     jobq__txn_init(&txn, store, home);
     value = jobq__txn_get(&txn, jobq__flow_summary_key(&txn, id));
     if (value.p)
-        *out = describe_stored(id, value, home);
+        *out = decode_status(id, value, home);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(id);
     jobq__txn_free(&txn);
     return rc;
 }
 
-/* Tries each queue whose hash is in the id. */
+/* Looks for the flow in every queue that has flows and whose name matches the hash in the id. */
 static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *out)
 {
     jobq_batch queues = {0};
@@ -160,6 +163,7 @@ typedef struct {
     const char *after;
 } flow_list;
 
+/* Inserts a flow by its id, which sorts by creation time. A full list drops its oldest flow. */
 static void insert_sorted(flow_list *list, const jobq_flow_status *status)
 {
     size_t i = list->count;
@@ -197,7 +201,7 @@ static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
     for (size_t i = 0; i < range.count; i++) {
         if (jobq__flow_id_of_summary_key(range.items[i].key, id)) {
             const jobq_flow_status status =
-                describe_stored(jobq__slice_text(id), range.items[i].value, name);
+                decode_status(jobq__slice_text(id), range.items[i].value, name);
 
             insert_sorted(list, &status);
         }
@@ -238,7 +242,8 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* The store does not announce changes of keys, so this polls. */
+/* Refreshes *status until the flow has finished. It polls, because the store does not announce such
+ * changes. Returns 0, an error code, or JOBQ_EPENDING at `until_ms` on the monotonic clock. */
 static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *status)
 {
     const jobq_flow_status found = *status;
@@ -246,7 +251,7 @@ static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *sta
     int64_t pause_ms = MIN_POLL_MS;
     int rc = 0;
 
-    /* A member may just have been retried, which reopens the flow in the next round. */
+    /* If a member was just retried, the flow is running again once that event is applied. */
     if (status->state == JOBQ_FLOW_FAILED) {
         jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
         rc = read_status(store, home, id, status);
@@ -322,6 +327,9 @@ static int fail_result(int code, jobq_slice id, const char *key, const char *pro
                                    (const char *)id.p, problem, detail);
 }
 
+/* Converts a member's stored result into *result_out, whose memory `out` owns. `value` may instead
+ * be a marker that says why there is no result, which gives an error. No value means a null
+ * result. */
 static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_batch *out,
                          jobq_flow_result *result_out)
 {
@@ -348,6 +356,7 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
     return 0;
 }
 
+/* `reader` is the index of the member that asks, or -1 for a caller outside the flow. */
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out)
 {
@@ -359,7 +368,9 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 
     if (key && strlen(key) > MAX_KEY_BYTES)
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
-    if (key || is_original_member) /* the summary and the result then need only one round trip */
+    /* If the wanted member is known already (`key`, or else the one before the reader), its result
+     * is read in the same round trip as the summary. */
+    if (key || is_original_member)
         jobq__txn_prefetch(txn,
                            jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
     rc = jobq__flow_load(txn, id, &summary);
@@ -378,6 +389,7 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
         jobq__member_result_get(txn, jobq__member_result_key(txn, id, jobq__slice_text(key), 0));
     if (txn->error)
         return txn->error;
+    /* A batch does not store null results, so there a missing value is no error. */
     if (!value.p && !is_batch_member(&summary, key))
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
     return decode_result(id, key, value, out, result_out);

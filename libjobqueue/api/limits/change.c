@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates, sets and removes concurrency limits, rate limits, and pauses of selected jobs. Each is
- * stored as a "rule" (rules.h). Its "subject" says which jobs of the queue it covers: a group, a
- * prefix of groups, a job name, a tag or an argument.
+ * stored as a "rule" (rules.h), with an "attribution" that says who set it and why. Its "subject"
+ * says which jobs of the queue it covers: a group (a label given at the push, such as "tenant-7"),
+ * a prefix of groups ("tenant-*"), a job name, a tag or an argument.
  *
  * The limit of a single group has a key of its own. All other rules of a queue are in one sorted
  * record, the "shared rules".
@@ -27,18 +28,19 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Under a generous limit, workers may admit jobs as fast as a call revokes the admissions. */
+/* Bounds the transactions in which one call revokes admissions. Under a generous limit, workers may
+ * admit jobs again just as fast, and the call would never end. */
 enum { MAX_REVOCATION_PAGES = 20 };
 
 typedef struct {
-    /* The subject is absent for the queue's own limit. An empty rule removes the stored one. */
+    /* The subject is NULL for the queue's own limit. An empty rule removes the stored one. */
     jobq__shared_rule item;
     jobq_attribution attribution;
     bool is_pause;
     bool is_throttle;         /* a pause that a handler has requested with throttle() */
     int64_t ttl_ms;           /* of a pause that has an end */
     bool changed;             /* output: the store had a different rule */
-    bool has_more_admissions; /* output: see jobq__limits_revoke_admissions */
+    bool has_more_admissions; /* output: more admissions may remain to be revoked */
 } rule_change;
 
 static bool is_prefix(jobq_slice group)
@@ -80,6 +82,8 @@ static const char *subject_of(jobq_selector jobs)
     return jobs.arg ? jobs.arg : jobs.group;
 }
 
+/* Validates the queue's name and the selector, and sets out->kind and out->subject. An empty
+ * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. */
 static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__shared_rule *out)
 {
     jobq__error_clear();
@@ -147,7 +151,8 @@ static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
-/* The order of the shared rules: limits before pauses, then by kind, then by subject. */
+/* Compares a stored rule with the changed one, like strcmp. The shared rules are sorted with pauses
+ * before limits, then by kind, then by subject. */
 static int compare_with_change(const jobq__shared_rule *item, const rule_change *change)
 {
     if ((item->rule.paused_until_ms > 0) != change->is_pause)
@@ -197,7 +202,7 @@ static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_ch
     const int max = max_rules(change);
     jobq__shared_rule *at = rules->items, *end = at + rules->count, item = change->item;
     jobq__rule old = {0};
-    int others = 0;
+    int same_type_count = 0;
 
     while (at < end && compare_with_change(at, change) < 0)
         at++;
@@ -213,8 +218,8 @@ static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_ch
         return 0;
 
     for (size_t i = 0; i < rules->count; i++)
-        others += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
-    if (others >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
+        same_type_count += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
+    if (same_type_count >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
         return jobq__error_invalid(
             "group", "queue \"%.*s\" already has the maximum of %d %s", (int)txn->queue.n,
             (const char *)txn->queue.p, max,
@@ -226,19 +231,20 @@ static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_ch
     return 0;
 }
 
-static void change_shared_rules(jobq__txn *txn, const rule_change *change, jobq_slice group)
+static void change_shared_rules(jobq__txn *txn, const rule_change *change, bool is_queue_limit)
 {
+    const bool removes_queue_limit = is_queue_limit && jobq__rule_is_empty(&change->item.rule);
     jobq__shared_rules rules;
 
-    /* Replacing one part of an unreadable record would silently remove the other limits in it. */
-    if (!jobq__shared_rules_load(txn, &rules) &&
-        (group.p || !jobq__rule_is_empty(&change->item.rule)))
+    /* Replacing one part of an unreadable record would silently remove the other limits in it. Only
+     * removing the queue's own limit is allowed, as the way to reset the record. */
+    if (!jobq__shared_rules_load(txn, &rules) && !removes_queue_limit)
         jobq__txn_fail(txn, jobq__error_set(JOBQ_EPROTO,
                                             "cannot change the limits of queue \"%.*s\": their "
                                             "record " JOBQ__IS_UNREADABLE "; upgrade, or remove "
                                             "the queue's limit and set all limits again",
                                             (int)txn->queue.n, (const char *)txn->queue.p));
-    else if (!group.p)
+    else if (is_queue_limit)
         rules.queue = make_rule(txn, change, rules.queue);
     else
         jobq__txn_fail(txn, replace_rule(txn, &rules, change));
@@ -252,13 +258,17 @@ static void revoke_admissions(jobq__txn *txn, void *user_data)
     change->has_more_admissions = jobq__limits_revoke_admissions(txn, &change->item);
 }
 
+/* Adds the writes for a rule_change (`user_data`) to the transaction, and sets its outputs. */
 static void change_rule(jobq__txn *txn, void *user_data)
 {
     rule_change *change = user_data;
+    /* This is "" for a job name, tag or argument, and NULL for the whole queue. */
     const jobq_slice group = jobq__rule_group(txn, &change->item);
+    const bool is_queue_limit = !group.p;
+    const bool is_trial = !txn->commit.claim; /* see store_change */
 
-    if (!group.p || change->item.kind != JOBQ__BY_GROUP || change->is_pause) {
-        change_shared_rules(txn, change, group);
+    if (is_queue_limit || change->item.kind != JOBQ__BY_GROUP || change->is_pause) {
+        change_shared_rules(txn, change, is_queue_limit);
     } else {
         jobq__rule rule;
 
@@ -267,19 +277,23 @@ static void change_rule(jobq__txn *txn, void *user_data)
         jobq__group_rule_save(txn, group, &rule);
     }
     if (jobq__rule_is_empty(&change->item.rule))
+        /* Removing a rule is also the way to reset damaged usage counters. */
         jobq__state_reset_if_unreadable(txn, group);
     change->changed = txn->commit.write_count > 0;
     if (!change->changed)
         return;
-    if (txn->commit.claim && !change->is_pause && !jobq__rule_is_empty(&change->item.rule))
+    if (!is_trial && !change->is_pause && !jobq__rule_is_empty(&change->item.rule))
         revoke_admissions(txn, change);
     jobq__limits_announce_change(txn, group);
-    jobq__aside_retry_now(txn); /* the old rule may have been unreadable */
+    /* If the old rule was unreadable, workers have postponed the events that needed it. */
+    jobq__aside_retry_now(txn);
 }
 
-/* Applications set their limits at every start or even in every request. A trial run that is never
- * committed finds out whether there is anything to write, without taking the queue's claim (the
- * lock that workers need in order to admit jobs). */
+/* Applies a change to the queue `name`. Returns 0 or an error code.
+ *
+ * Applications set their limits at every start or even in every request. A trial run that is never
+ * committed therefore finds out whether there is anything to write, without taking the queue's
+ * "claim", the lock that workers need in order to admit jobs. */
 static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
 {
     jobq__txn trial;
@@ -333,7 +347,7 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
     int rc = read_selector(queue.p, queue.n, jobs, &change.item);
 
     change.is_pause = true;
-    change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED;
+    change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* make_rule applies ttl_ms */
     rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
     return rc < 0 ? rc : jobq__txn_run(store, queue, change_rule, &change);
 }
@@ -347,7 +361,8 @@ int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector
                                  store_pause(queue->store, jobq__slice(name, n), jobs, change));
 }
 
-/* Fails if the pause of a prefix still covers all the groups that were resumed. */
+/* Returns JOBQ_EINCOMPLETE if a group or prefix that was just resumed is still covered by another
+ * pause, as "tenant-7" is by "tenant-*". */
 static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice group)
 {
     jobq__shared_rules rules;
@@ -387,6 +402,8 @@ int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selec
                            subject, (int)n, name);
 }
 
+/* Pauses the job's group, or all jobs of its name if the application gave it no group. Store errors
+ * are ignored: the caller releases the job with the same delay, so at least that job waits. */
 int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
 {
     const rule_change change = {

@@ -5,6 +5,9 @@
  * Both are stored as "rules". The limit of a single group has a key of its own, and a queue's other
  * rules are in one record, the "shared rules" (change.c). Pauses of whole queues and of workers are
  * kept apart from these, and are read with jobq__store_control.
+ *
+ * A group is a label given at the push, such as "tenant-7". A rule for a prefix, such as
+ * "tenant-*", applies to each matching group separately.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -19,7 +22,7 @@
 struct jobq_limits {
     jobq__buf items; /* an array of jobq_limit */
     jobq_batch strings;
-    bool has_pauses; /* instead of limits */
+    bool lists_pauses; /* the items are pauses, which also use jobq_limit */
 };
 
 /* Returns `name` followed by `suffix` as a string that the list owns. */
@@ -35,6 +38,7 @@ static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name,
     return copy;
 }
 
+/* Decodes who set a rule and why, into strings that the list owns. */
 static jobq_attribution copy_attribution(jobq_limits *list, jobq__txn *txn, jobq_slice stored)
 {
     jobq_slice copy = {0};
@@ -45,6 +49,8 @@ static jobq_attribution copy_attribution(jobq_limits *list, jobq__txn *txn, jobq
     return (jobq_attribution){0};
 }
 
+/* Adds a placeholder for the damaged rule of a group, or for the shared rules if `group` is NULL.
+ * In a jobq_limit, -1 means unknown or not set. */
 static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
 {
     const jobq_limit limit = {.queue = copy_name(list, txn, txn->queue, ""),
@@ -57,9 +63,10 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-/* `usage` is NULL for a prefix or a pause. */
-static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
-                      const jobq__usage *usage)
+/* Adds one limit or pause. `usage` is NULL for a prefix or a pause, which have no counters. Jobs
+ * that a limit has let through ("admitted") count as using it even before they start. */
+static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
+                     const jobq__usage *usage)
 {
     const jobq__rule *rule = &item->rule;
     const char *suffix = item->kind == JOBQ__BY_PREFIX ? "*" : "";
@@ -83,6 +90,7 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
+/* Adds the limit of the whole queue, and those for prefixes, job names, tags and arguments. */
 static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_state *state)
 {
     jobq__shared_rules rules;
@@ -90,7 +98,7 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_stat
     if (!jobq__shared_rules_load(txn, &rules))
         add_unreadable(list, txn, NULL);
     if (!jobq__rule_is_empty(&rules.queue))
-        add_limit(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage);
+        add_rule(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage);
     for (const jobq__shared_rule *item = rules.items; item < rules.items + rules.count; item++) {
         jobq__usage usage;
 
@@ -98,7 +106,7 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_stat
             continue;
         if (item->kind != JOBQ__BY_PREFIX)
             usage = jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
-        add_limit(list, txn, item, item->kind != JOBQ__BY_PREFIX ? &usage : NULL);
+        add_rule(list, txn, item, item->kind != JOBQ__BY_PREFIX ? &usage : NULL);
     }
 }
 
@@ -109,7 +117,7 @@ static void add_pauses(jobq_limits *list, jobq__txn *txn)
     jobq__shared_rules_load(txn, &rules);
     for (size_t i = 0; i < rules.count; i++)
         if (rules.items[i].rule.paused_until_ms > txn->now_ms)
-            add_limit(list, txn, &rules.items[i], NULL);
+            add_rule(list, txn, &rules.items[i], NULL);
 }
 
 /* Adds one page of the limits for single groups. It starts after the group *after, or with the
@@ -136,7 +144,7 @@ static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
 
         *after = copy_name(list, txn, name, "");
         if (jobq__rule_decode(page.items[i].value, &rule))
-            add_limit(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage);
+            add_rule(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage);
         else
             add_unreadable(list, txn, *after);
     }
@@ -153,7 +161,7 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
         jobq__txn txn;
 
         jobq__txn_init(&txn, store, name);
-        if (list->has_pauses)
+        if (list->lists_pauses)
             add_pauses(list, &txn);
         else
             add_page(list, &txn, &after);
@@ -166,8 +174,8 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
 static int add_all_queues(jobq_limits *list, jobq__store *store)
 {
     jobq_batch queues = {0};
-    int rc = list->has_pauses ? jobq__index_queues(store, JOBQ__KEY_SHARED_RULES, &queues)
-                              : jobq__store_queues(store, &queues);
+    int rc = list->lists_pauses ? jobq__index_queues(store, JOBQ__KEY_SHARED_RULES, &queues)
+                                : jobq__store_queues(store, &queues);
 
     for (const jobq_record *record = queues.first; rc == 0 && record; record = record->next)
         rc = add_queue(list, store, record->queue);
@@ -188,7 +196,7 @@ static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses
     if (!list)
         return jobq__error_nomem();
 
-    list->has_pauses = pauses;
+    list->lists_pauses = pauses;
     rc = name ? add_queue(list, queue->store, jobq__slice(name, n))
               : add_all_queues(list, queue->store);
     if (jobq__count_if_failed(queue, rc) < 0) {
@@ -209,7 +217,7 @@ int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits
     return list_rules(queue, name, n, /* pauses */ true, pauses_out);
 }
 
-static int list_control_pauses(jobq_queue *queue, bool of_workers, jobq_limits **pauses_out)
+static int list_queue_or_worker_pauses(jobq_queue *queue, bool of_workers, jobq_limits **pauses_out)
 {
     jobq_limits *list = jobq__zalloc(sizeof(*list));
     jobq_control control = {.action = JOBQ_CONTROL_READ};
@@ -240,14 +248,15 @@ static int list_control_pauses(jobq_queue *queue, bool of_workers, jobq_limits *
 
 int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
 {
-    return list_control_pauses(queue, /* of_workers */ false, pauses_out);
+    return list_queue_or_worker_pauses(queue, /* of_workers */ false, pauses_out);
 }
 
 int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out)
 {
-    return list_control_pauses(queue, /* of_workers */ true, pauses_out);
+    return list_queue_or_worker_pauses(queue, /* of_workers */ true, pauses_out);
 }
 
+/* Returns the pause of the queue `name`, or else the pause of all queues, or else NULL. */
 const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name)
 {
     const jobq_limit *pause, *global = NULL;

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds a jobq_document by copying the fields that a visitor receives.
+ * Builds a jobq_document: the JSON-like result of an administrative operation, which the PHP or
+ * Python binding converts to its own values.
+ *
+ * Start with a zeroed jobq_document, write ("emit") fields to the jobq_field_visitor
+ * {jobq__document_add, &document}, and then call jobq__document_finish.
  */
 #ifndef JOBQ_API_OPERATIONS_DOCUMENT_H
 #define JOBQ_API_OPERATIONS_DOCUMENT_H
@@ -10,18 +14,19 @@
 #include "util/buf.h"
 
 struct jobq_document {
-    jobq__buf fields;    /* an array of jobq_field; `failed` also covers the strings */
+    jobq__buf fields;    /* an array of jobq_field; fields.failed is set if any allocation fails */
     jobq__arena strings; /* what the fields point to */
 };
 
-/* The function of a jobq_field_visitor whose user data is a document. Zero-initialise that. */
+/* Appends a copy of the field and its strings. */
 void jobq__document_add(void *document, const jobq_field *field);
 /* Moves the contents to a new document. Returns NULL and frees them if memory has run out. */
 jobq_document *jobq__document_finish(jobq_document *contents);
 /* Frees the contents, and leaves the document empty. */
 void jobq__document_clear(jobq_document *contents);
 
-/* Emits a job with the application's data, as a JOBQ_RECORD_JOB. */
+/* Emits a job, including its payload, as a map under the key `name` (NULL outside a map).
+ * `payload_error` is passed to jobq_info_data_fields, and may be NULL. */
 void jobq__emit_job(const jobq_field_visitor *v, const char *name, const jobq_info *info,
                     const char *payload_error);
 

@@ -25,7 +25,8 @@
 
 enum { MAX_FLOWS = 1000, MAX_JOBS = 1000, MINUTES_PER_DAY = 1440 };
 
-/* One call of an operation. The arguments that it does not have are not set. */
+/* One call of an operation. It has a member for every argument that any operation takes. The table
+ * says which ones jobq_operation_run fills, and the others stay zero. */
 typedef struct {
     jobq_queue *handle;
     jobq_document document;
@@ -87,7 +88,7 @@ static void begin_error_properties(operation_call *call)
     begin_map(call);
 }
 
-/* Lists the ids whose result is an error. */
+/* Returns JOBQ_ENOTFOUND, and gives the exception the property `ids`: those with results[i] < 0. */
 static int fail_with_ids(operation_call *call, const char *const *ids, size_t n, const int *results)
 {
     begin_error_properties(call);
@@ -100,7 +101,8 @@ static int fail_with_ids(operation_call *call, const char *const *ids, size_t n,
     return JOBQ_ENOTFOUND;
 }
 
-/* Like the other reply_* functions, for the result `rc` of an action. */
+/* Emits the number of jobs that a bulk action has affected. If the action was incomplete, the
+ * counts become properties of the exception instead. */
 static int reply_action(operation_call *call, const jobq_action *action, int rc)
 {
     if (rc == JOBQ_EINCOMPLETE) {
@@ -112,7 +114,8 @@ static int reply_action(operation_call *call, const jobq_action *action, int rc)
     return reply_count(call, rc < 0 ? rc : action->affected);
 }
 
-/* `job` is NULL for a flow. */
+/* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
+ * `job` is NULL for a flow. Returns that error's code. */
 static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
 {
     struct jobq_error error;
@@ -145,6 +148,8 @@ static int advance_time(operation_call *call)
     return jobq_queue_advance_time(call->handle, call->duration.integer);
 }
 
+/* For test helpers: marks the following pushes with a label, so that undo_writes can revert
+ * them. */
 static int label_writes(operation_call *call)
 {
     return jobq__store_label_writes(call->handle->store, call->label.integer);
@@ -164,7 +169,7 @@ static void emit_finding(void *user_data, const jobq_finding *finding)
     end_map(call);
 }
 
-/* An unusable store is not an error if a finding explains it. */
+/* Emits the findings of `doctor`. An unusable store is not an error if a finding explains it. */
 static int list_findings(operation_call *call)
 {
     const size_t empty = call->document.fields.n;
@@ -193,6 +198,8 @@ static int restart_workers(operation_call *call)
     return jobq_queue_restart_selected(call->handle, TEXT(call->queue), TEXT(call->name));
 }
 
+/* For adapters: marks a framework's own batch as cancelled, so that retrying its jobs fails with
+ * `reason`. A null reason removes the mark. */
 static int refuse_batch_retries(operation_call *call)
 {
     return jobq__count_if_failed(
@@ -200,6 +207,8 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
+/* For adapters: stores a notice (`reason`) that the framework `name` keeps job data outside the
+ * store, such as Laravel's failed_jobs. Commands that erase jobs show it. */
 static int note_external_records(operation_call *call)
 {
     return jobq__count_if_failed(
@@ -207,7 +216,8 @@ static int note_external_records(operation_call *call)
         jobq__external_records_note(call->handle->store, call->name.string, call->reason.string));
 }
 
-/* Returns a queue whose history has evicted a job that finished within the duration, or "". */
+/* Checks whether the size-limited history of finished jobs covers the last `duration`. Emits "" if
+ * so, and otherwise the name of a queue that has already evicted a job of that period. */
 static int find_short_history(operation_call *call)
 {
     jobq_history history;
@@ -224,8 +234,9 @@ static int find_short_history(operation_call *call)
     return 0;
 }
 
-/* Returns the "$origin" for the jobs that derive from the job with this id, these arguments as a
- * JSON object, and this origin of its own. It does not use the store. */
+/* Emits the context value "$origin", which links a new job to the job that caused it, so that
+ * erasing a person's jobs finds both (core/job/origin.h). `id`, `arguments` (a JSON object) and
+ * `origin` describe the causing job. The store is not used. */
 static int format_origin(operation_call *call)
 {
     const jobq__pair own = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
@@ -412,7 +423,8 @@ static int wait_for_flow(operation_call *call, int64_t timeout_ms)
     return rc == JOBQ_EDEAD ? fail_dead(call, jobq_flow_state_name(status.state), NULL) : rc;
 }
 
-/* A signal shortens the timeout to 0. The binding then runs its handlers, and waits again. */
+/* Waits for a job or flow. After a POSIX signal, it checks once more without waiting, so that the
+ * interruption looks like a timeout. The binding then runs its signal handlers and waits again. */
 static int wait_for_end(operation_call *call)
 {
     int rc = JOBQ_EINTR;
@@ -425,7 +437,8 @@ static int wait_for_end(operation_call *call)
 
 /* ---- sets of jobs ---------------------------------------------------------------------------- */
 
-/* In a filter, newer_than_ms = 0 would match every job instead of none. */
+/* Builds the filter from the arguments. An explicit newer_than of 0 becomes 1 ms, because in a
+ * filter 0 means "not set" and would match every job. */
 static jobq_filter make_filter(const operation_call *call)
 {
     return (jobq_filter){.size = sizeof(jobq_filter),
@@ -447,6 +460,7 @@ static jobq_filter make_filter(const operation_call *call)
 
 static jobq_action make_action(const operation_call *call, jobq_action_kind kind)
 {
+    /* An empty list of ids must select nothing, whereas NULL would select by the filter. */
     static const char *const no_ids[1];
 
     return (jobq_action){.kind = kind,
@@ -480,8 +494,9 @@ static int list_jobs(operation_call *call)
     return jobq_scan_finish(scan, NULL);
 }
 
-/* Fails if some jobs could not be processed, after the others have been. */
-static int check_completion(operation_call *call, const jobq_action *action, int rc)
+/* Returns the final result of an action that has returned `rc`. It is an error if some jobs could
+ * not be processed, for example because an id is unknown or another job holds the unique key. */
+static int report_partial_failure(operation_call *call, const jobq_action *action, int rc)
 {
     if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
         return jobq_queue_partial_error(call->handle, &(const char *){action->conflict_id}, 1,
@@ -494,7 +509,9 @@ static int check_completion(operation_call *call, const jobq_action *action, int
                : rc;
 }
 
-static int apply(operation_call *call, jobq_action_kind kind)
+/* Cancels, retries or deletes the jobs that the ids or the filter select, and emits their
+ * number. */
+static int run_action(operation_call *call, jobq_action_kind kind)
 {
     const jobq_filter filter = make_filter(call);
     jobq_action action = make_action(call, kind);
@@ -508,7 +525,7 @@ static int apply(operation_call *call, jobq_action_kind kind)
         rc = jobq_queue_prune(call->handle, &filter, &action);
     else
         rc = jobq_queue_apply(call->handle, &filter, &action);
-    rc = check_completion(call, &action, rc);
+    rc = report_partial_failure(call, &action, rc);
     for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
         action.skipped += action.results[i] < 0;
     jobq__free(action.results);
@@ -517,17 +534,17 @@ static int apply(operation_call *call, jobq_action_kind kind)
 
 static int cancel_jobs(operation_call *call)
 {
-    return apply(call, JOBQ_ACTION_CANCEL);
+    return run_action(call, JOBQ_ACTION_CANCEL);
 }
 
 static int retry_jobs(operation_call *call)
 {
-    return apply(call, JOBQ_ACTION_RETRY);
+    return run_action(call, JOBQ_ACTION_RETRY);
 }
 
 static int delete_jobs(operation_call *call)
 {
-    return apply(call, JOBQ_ACTION_DELETE);
+    return run_action(call, JOBQ_ACTION_DELETE);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -627,7 +644,7 @@ static int find_flow(operation_call *call)
 
 static int list_flows(operation_call *call)
 {
-    /* jobq_queue_flows rejects a limit that is out of range. */
+    /* jobq_queue_flows rejects a limit that is out of range, so one element is enough then. */
     const size_t limit = (size_t)call->limit.integer;
     jobq_flow_status *list = jobq__zalloc((limit > MAX_FLOWS ? 1 : limit + 1) * sizeof(*list));
     const int count =
@@ -800,7 +817,8 @@ int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
         jobq__emit_marker(&out, NULL, JOBQ_FIELD_LIST);
     rc = operation->run(&call);
 
-    /* This ends the list, or is the value if there is no other. Otherwise nothing reads it. */
+    /* Close the list, or append a null. Bindings read only the first value of a document, so that
+     * null is the result only if the operation has emitted nothing. */
     jobq__emit_marker(&out, NULL,
                       operation->result == MANY ? JOBQ_FIELD_LIST_END : JOBQ_FIELD_NULL);
     if (rc < 0 && !call.has_error_properties) {

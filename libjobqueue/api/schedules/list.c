@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists schedules. The list keeps only their descriptions, not their payloads.
+ * Lists the schedules (recurring jobs) of one queue or of all queues. The list keeps only their
+ * descriptions, not their payloads.
  */
 #include <jobqueue/schedule.h>
 
@@ -29,6 +30,7 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule, i
 {
     static const char *const missed_names[] = {
         [JOBQ__MISSED_ONCE] = "once", [JOBQ__MISSED_SKIP] = "skip", [JOBQ__MISSED_ALL] = "all"};
+    /* Why a schedule cannot push its job at present. The entry for "no reason" is NULL. */
     static const char *const held_names[JOBQ__HELD_REASONS] = {
         [JOBQ__HELD_QUEUE_PAUSED] = "queue_paused",
         [JOBQ__HELD_QUEUE_FULL] = "queue_full",
@@ -56,9 +58,10 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule, i
     jobq__buf_add(&list->items, &info, sizeof(info));
 }
 
+/* Adds a stored schedule. Its key is one type byte followed by the schedule's name. */
 static void add_record(jobq_schedules *list, const jobq__txn *txn, const jobq_kv *record)
 {
-    /* This is what is known if the record cannot be decoded. */
+    /* These values remain if decoding fails, so that a damaged schedule is still listed. */
     jobq__schedule schedule = {.name =
                                    jobq__slice((const char *)record->key.p + 1, record->key.n - 1),
                                .job = {.queue = txn->queue, .name = jobq__slice_text("")},

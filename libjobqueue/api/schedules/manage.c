@@ -14,7 +14,8 @@
 #include "orchestration/schedules/change.h"
 #include "util/str.h"
 
-/* Each run rewrites the schedule with its payload, and one round may handle a hundred of them. */
+/* The payload is kept small because each run rewrites it with the schedule, and a worker may fire a
+ * hundred schedules in one transaction. */
 enum { MAX_PAYLOAD = 65536 };
 
 /* ---- validation ------------------------------------------------------------------------------ */
@@ -104,6 +105,8 @@ static int prevent_overlap(jobq_slice name, jobq_message *message, jobq_push *jo
     return job->unique.p ? 0 : jobq__error_nomem();
 }
 
+/* Validates and encodes the job that each run will push. It has no id, because each run gets
+ * one. */
 static int prepare_job(const jobq_queue *queue, jobq_message *message, jobq_push *job)
 {
     int rc = check_repeatable(message);
@@ -134,6 +137,7 @@ int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_messag
     if (rc < 0)
         return rc;
 
+    /* The timing is loaded only to validate the cron expression and the time zone. */
     rc = jobq__timing_load(&schedule.timing, &timing);
     if (rc < 0)
         return rc;
@@ -205,6 +209,8 @@ static int find_schedule(jobq_queue *queue, const char *name, size_t n,
                                                             &queue->batch, schedule_out));
 }
 
+/* Pushes the job, and returns JOBQ_PUSH_* or an error code. `id_out` receives its id, or that of
+ * the job which already holds its unique key. */
 static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
 {
     jobq__full_queue full = {0};
@@ -226,7 +232,7 @@ static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
 int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char *id_out)
 {
     jobq__schedule schedule = {0};
-    jobq__txn memory; /* only owns the job, because a plain push needs no claim */
+    jobq__txn allocator; /* only provides the job's memory, and is never committed */
     jobq_push job;
     int64_t now_ms = 0;
     int rc = find_schedule(queue, name, n, &schedule);
@@ -234,18 +240,19 @@ int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char 
     rc = rc ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
-    jobq__txn_init(&memory, queue->store, schedule.job.queue);
-    job = jobq__schedule_job(&memory, &schedule, now_ms);
-    rc = memory.error ? memory.error : push_now(queue, &job, id_out);
-    jobq__txn_free(&memory);
+    jobq__txn_init(&allocator, queue->store, schedule.job.queue);
+    job = jobq__schedule_job(&allocator, &schedule, now_ms);
+    rc = allocator.error ? allocator.error : push_now(queue, &job, id_out);
+    jobq__txn_free(&allocator);
     return rc;
 }
 
 /* ---- previews -------------------------------------------------------------------------------- */
 
-/* Lists the runs after `from_ms`. If `is_run` is set, from_ms itself is the first. */
-static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool is_run, int64_t count,
-                     int64_t *runs_out)
+/* Writes up to `count` run times after `from_ms`, or starting with it if `includes_from` is set.
+ * Returns their number, which is 0 from JOBQ__NEVER_MS, or an error code. */
+static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool includes_from,
+                     int64_t count, int64_t *runs_out)
 {
     jobq__timing timing;
     int listed = 0, rc;
@@ -256,7 +263,7 @@ static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool is_run
     rc = jobq__timing_load(spec, &timing);
     if (rc < 0)
         return rc;
-    for (int64_t run_ms = is_run ? from_ms : jobq__timing_next(&timing, from_ms);
+    for (int64_t run_ms = includes_from ? from_ms : jobq__timing_next(&timing, from_ms);
          listed < count && run_ms < JOBQ__NEVER_MS; run_ms = jobq__timing_next(&timing, run_ms))
         runs_out[listed++] = run_ms;
     jobq__timing_free(&timing);
@@ -272,7 +279,7 @@ int jobq_queue_next_runs(jobq_queue *queue, const char *name, size_t n, int64_t 
     if (rc < 0)
         return rc;
     return list_runs(&schedule.timing, schedule.is_paused ? JOBQ__NEVER_MS : schedule.next_ms,
-                     /* is_run */ true, count, runs_out);
+                     /* includes_from */ true, count, runs_out);
 }
 
 int jobq_schedule_preview(const jobq_conf *conf, int64_t after_ms, int64_t count, int64_t *runs_out)
@@ -284,5 +291,5 @@ int jobq_schedule_preview(const jobq_conf *conf, int64_t after_ms, int64_t count
     if (after_ms < 0 || after_ms > JOBQ__NEVER_MS)
         return jobq__error_invalid("after", "after must be a time in the years 1970 to 9999");
     rc = read_timing(conf, &spec);
-    return rc ? rc : list_runs(&spec, after_ms, /* is_run */ false, count, runs_out);
+    return rc ? rc : list_runs(&spec, after_ms, /* includes_from */ false, count, runs_out);
 }

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins a step of any kind. A run that undoes its job first stops the child jobs, and then only
- * replays the stored steps up to the newest one whose undo is pending.
+ * Decides what happens when a handler reaches a step. A step is a named part of a handler whose
+ * outcome is stored, so that a later run of the job does not repeat it. It may have an "undo", a
+ * function that reverses it if the job gives up, like a compensation in a saga.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step when its job gives up, like a
- * compensation in a saga.
+ * An ordinary run is passed on to jobq__steps_begin. Most of this file is for an "undo run"
+ * (job->undo_run), in which the handler runs again only to execute one undo:
+ *
+ * 1. Before the first undo, the jobs that this job has pushed and awaited (its children) are
+ *    stopped.
+ * 2. Steps return their stored outcomes without running. Those that have none are skipped.
+ * 3. At the newest step that has yet to be undone, the caller is told to run its undo.
+ *
+ * job->suspended means that the current run is over, so no further step may begin.
  */
 #include "api/steps/begin.h"
 
@@ -20,8 +27,17 @@
 
 enum { MIN_CHILD_WAIT_MS = 100, MAX_CHILD_WAIT_MS = 60000 };
 
-/* A child job that is still running could have its effect after the undos. The interval between
- * checks grows with the time that the job has waited. */
+/* Whether the step has pushed child jobs (as the batch `flow_id`) and has not succeeded. Steps
+ * before the handler's last commit() are final, and are left alone. */
+static bool has_children_to_stop(const jobq__undos *undos, const jobq__step_record *step)
+{
+    return step->flow_id && step->state != JOBQ_STEP_DONE &&
+           step->position > undos->commit_position;
+}
+
+/* Cancels the child jobs, because one that is still running could have its effect after the undos.
+ * While any is active, the job is suspended, and checks again after about a quarter of the time
+ * that it has waited so far. If a child cannot be undone, this job fails too. */
 static int stop_child_jobs(jobq_job *job)
 {
     const jobq__undos *undos = &job->undo_run->undos;
@@ -34,8 +50,8 @@ static int stop_child_jobs(jobq_job *job)
     int rc = 0;
 
     for (size_t i = 0; i < undos->item_count && rc == 0 && !job->suspended && !failed_id; i++)
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step) && step.record.flow_id &&
-            step.record.state != JOBQ_STEP_DONE && step.record.position > undos->commit_position)
+        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step) &&
+            has_children_to_stop(undos, &step.record))
             rc = jobq__call_stop(job, &step, wait_ms, &failed_id);
     if (failed_id) {
         jobq__format(cause, sizeof(cause),
@@ -46,13 +62,13 @@ static int stop_child_jobs(jobq_job *job)
     return rc;
 }
 
-/* Precedes the first step, and may end the run. */
-static int prepare_run(jobq_job *job)
+/* Runs before the first step of an undo run. It may suspend or end the job. */
+static int prepare_undo_run(jobq_job *job)
 {
     struct jobq__undo_run *run = job->undo_run;
     int rc = 0;
 
-    if (run->undos.pending == 0) /* the end of the previous run was lost */
+    if (run->undos.pending == 0) /* all undos have run, but the job's end was not stored */
         jobq__undo_finish(job);
     else if (!run->undos.has_begun)
         rc = stop_child_jobs(job);
@@ -60,13 +76,15 @@ static int prepare_run(jobq_job *job)
     return rc;
 }
 
-static int replay(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
-                  jobq__begun_step **begun_out, jobq_step *step_out)
+/* Sets *step_out to the step's stored outcome, to UNDO or to SKIPPED. It stays SUSPENDED if the run
+ * must end. Returns 0 or an error code. */
+static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
+                             jobq__begun_step **begun_out, jobq_step *step_out)
 {
     struct jobq__undo_run *run = job->undo_run;
     jobq__begun_step *step;
     bool is_next_to_undo;
-    int rc = run->is_prepared ? 0 : prepare_run(job);
+    int rc = run->is_prepared ? 0 : prepare_undo_run(job);
 
     if (rc < 0 || job->suspended)
         return rc;
@@ -74,6 +92,7 @@ static int replay(jobq_job *job, const char *name, jobq_step_kind kind, bool has
     if (rc < 0)
         return rc;
 
+    /* The occurrence tells apart steps of the same name, such as those in a loop. */
     is_next_to_undo =
         step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
     if (is_next_to_undo && !has_undo) {
@@ -119,6 +138,7 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
     if (rc < 0)
         return rc;
 
+    /* This is the answer unless a step begins below. SIZE_MAX is the handle of no step. */
     *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
     if (job->suspended || job->must_fail)
         return 0;
@@ -130,7 +150,7 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
     if (rc < 0)
         return rc;
     if (job->undo_run)
-        return replay(job, name, kind, has_undo, begun_out, step_out);
+        return begin_in_undo_run(job, name, kind, has_undo, begun_out, step_out);
     job->cause.began_step = true;
     return jobq__steps_begin(job, name, kind, has_undo, begun_out, step_out);
 }

@@ -11,11 +11,12 @@
 
 #include "orchestration/steps/store.h"
 
-/* Begins the next occurrence of a step. Clears the last error and checks the job, name and kind.
+/* Call this when the handler reaches a step. It validates the arguments and looks up what earlier
+ * runs have stored. Returns 0 or an error code. After 0, there are three cases:
  *
- * If *step_out is SUSPENDED or SKIPPED because the step must not continue, *begun_out is NULL. If
- * it is UNDO, *begun_out still has the step's own record, and the caller must start the undo.
- * Otherwise it shows the record. Returns 0 or an error code. */
+ * - *begun_out is NULL: the step must not proceed, and step_out->state is SUSPENDED or SKIPPED.
+ * - step_out->state is UNDO: the caller must start the step's undo with jobq__undo_start.
+ * - Otherwise *step_out has the stored state of the step, or RUNNING if it is new. */
 int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                      jobq__begun_step **begun_out, jobq_step *step_out);
 

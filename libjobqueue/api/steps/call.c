@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements a "call": a step in which a handler pushes child jobs and waits for their results
- * (doc/internals/steps.md). The parent occupies no process while it waits. It is suspended, and its
- * handler later runs again from the top.
+ * (doc/internals/steps.md). A step is a named part of a handler whose state is stored in a record,
+ * among the key-value pairs of its job. The parent occupies no process while it waits. It is
+ * suspended until a key that it "awaits" is written, and its handler then runs again from the top.
  *
  * 1. The first run stores the step's record and a "marker", a key which says that the parent wants
  *    the children. It pushes them as a batch (a kind of "flow"), and suspends the job.
@@ -13,6 +14,9 @@
  * A timeout or cancellation "withdraws" the flow, which cancels the children. A retry of the parent
  * reopens the same flow as its next "generation". If the parent is being undone (its steps are
  * compensated, as in a saga), the children are stopped and undone first.
+ *
+ * The main entry point is jobq__call_continue, at the end. Functions return 0 or an error code
+ * unless they say otherwise.
  */
 #include "api/steps/call.h"
 
@@ -37,7 +41,7 @@ typedef struct {
     jobq_job *job;
     jobq__begun_step *step;
     jobq__children children;
-    int64_t keys_hash;  /* of the children's keys, to detect that a later run passes others */
+    int64_t keys_hash;  /* of the handler's labels for the children, which must not change */
     int64_t timeout_ms; /* -1 = none */
     /* Only while the job is being undone: */
     bool has_active_child;
@@ -57,9 +61,12 @@ static const jobq_step *find_child(const open_call *call, jobq_step_state state)
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-/* Decodes the step's record. Its value is the MessagePack list of the children's results. Its
- * `children` has their number, the hash of their keys and the generation, and then each child's
- * outcome with the size of its result in that list. */
+/* Fills call->children from the step's record. Fails if the handler now passes other children than
+ * it did in an earlier run. The record has two parts:
+ *
+ * - `value` is the MessagePack list of the children's results.
+ * - `children` has their number, keys_hash and the generation, and then for each child its outcome
+ *   and the size of its result in that list. */
 static int load_children(open_call *call)
 {
     const jobq__step_record *record = &call->step->record;
@@ -149,7 +156,9 @@ static int encode_children(const open_call *call, jobq__step_record *record)
     return rc;
 }
 
-static int save(open_call *call, jobq__step_record record, jobq__step_write write)
+/* Stores `record` with the children's current outcomes, atomically with the rest of `write`. The
+ * outcomes are then decoded again, so that they are exactly what a later run will see. */
+static int save_record(open_call *call, jobq__step_record record, jobq__step_write write)
 {
     int rc = encode_children(call, &record);
 
@@ -159,13 +168,14 @@ static int save(open_call *call, jobq__step_record record, jobq__step_write writ
 }
 
 /* Returns the key of the call's marker or report. */
-static jobq_slice link_key(const open_call *call, char key_kind, jobq__step_key *out)
+static jobq_slice call_key(const open_call *call, char key_kind, jobq__step_key *out)
 {
     return jobq__call_key_make(out, key_kind, call->children.flow, call->children.generation);
 }
 
-/* Stores the outcome of the call, and deletes its marker or report. */
-static int finish(open_call *call, char key_kind)
+/* Stores the call as done, or as failed with the error of its first failed child. The same write
+ * deletes the marker or the report, as `key_kind` says. */
+static int finish_call(open_call *call, char key_kind)
 {
     const jobq_step *failed = find_child(call, JOBQ_STEP_FAILED);
     jobq__step_record record = call->step->record;
@@ -177,8 +187,8 @@ static int finish(open_call *call, char key_kind)
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
     if (call->children.count > 0)
-        write.other.key = link_key(call, key_kind, &key);
-    return save(call, record, write);
+        write.other.key = call_key(call, key_kind, &key);
+    return save_record(call, record, write);
 }
 
 /* Ends the call without a report. The unfinished children fail with this reason. */
@@ -193,7 +203,7 @@ static int fail_unfinished(open_call *call, const char *reason, const char *mess
         child->error_class = reason;
         child->error_message = message;
     }
-    return finish(call, JOBQ__KEY_MARKER);
+    return finish_call(call, JOBQ__KEY_MARKER);
 }
 
 static int read_report(open_call *call, jobq_slice report)
@@ -213,6 +223,7 @@ static int read_report(open_call *call, jobq_slice report)
 
 /* ---- operations on the flow ------------------------------------------------------------------ */
 
+/* Runs `operation` with the store connection of the job's worker, and returns its result. */
 static int with_store(open_call *call, int (*operation)(open_call *call, jobq__store *store))
 {
     jobq__job_store_access access = {0};
@@ -253,7 +264,7 @@ static int push_children(open_call *call, jobq__store *store)
 }
 
 /* Reads the outcomes that the flow has so far. */
-static int read_flow(open_call *call, jobq__store *store)
+static int read_outcomes_from_flow(open_call *call, jobq__store *store)
 {
     jobq__flow_summary summary;
     jobq__buf report = {0};
@@ -281,9 +292,11 @@ static int withdraw(open_call *call, jobq__store *store)
 
 /* ---- the call -------------------------------------------------------------------------------- */
 
+/* Ends a call whose time is up. Finished children keep their outcomes, and the others are
+ * cancelled. */
 static int time_out(open_call *call)
 {
-    int rc = with_store(call, read_flow);
+    int rc = with_store(call, read_outcomes_from_flow);
 
     rc = rc < 0 ? rc : fail_unfinished(call, "call_timed_out", "the call timed out");
     if (rc == 0 && with_store(call, withdraw) < 0)
@@ -296,8 +309,8 @@ static bool is_temporary_error(int rc)
     return rc == JOBQ_EUNKNOWN || (rc != JOBQ_EFULL && jobq_error_is_retryable(jobq_error_last()));
 }
 
-/* Pushes the children that are missing, and suspends the job. After a temporary error it continues
- * soon, without using an attempt. */
+/* Pushes the children that are missing, and suspends the job, unless the call has timed out or its
+ * flow is gone. After a temporary store error, the job runs again soon without using an attempt. */
 static int push_and_wait(open_call *call, jobq_step *step_out)
 {
     const int64_t due_at_ms = call->step->record.due_at_ms;
@@ -315,8 +328,9 @@ static int push_and_wait(open_call *call, jobq_step *step_out)
     return 0;
 }
 
-/* Begins the first or next generation. It is stored first, so that a later run completes it. */
-static int start(open_call *call, jobq_step *step_out)
+/* Starts the call, or restarts it after the parent was retried. The record and marker are stored
+ * before any child is pushed, so that the next run can push the rest after a crash. */
+static int start_generation(open_call *call, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
     jobq__step_key marker, report;
@@ -333,19 +347,19 @@ static int start(open_call *call, jobq_step *step_out)
     record.state = JOBQ_STEP_SUSPENDED;
     record.flow_id = call->children.flow.p;
     record.due_at_ms = call->timeout_ms < 0 ? 0 : jobq__steps_now(call->job) + call->timeout_ms;
-    rc = save(call, record,
-              (jobq__step_write){
-                  .other = {link_key(call, JOBQ__KEY_MARKER, &marker), jobq__slice_text("")},
-                  .awaited = link_key(call, JOBQ__KEY_REPORT, &report)});
+    rc = save_record(call, record,
+                     (jobq__step_write){
+                         .other = {call_key(call, JOBQ__KEY_MARKER, &marker), jobq__slice_text("")},
+                         .awaited = call_key(call, JOBQ__KEY_REPORT, &report)});
     return rc < 0 ? rc : push_and_wait(call, step_out);
 }
 
 /* Continues a suspended call: ends it if the report has arrived, and otherwise waits again. */
-static int resume(open_call *call, jobq_step *step_out)
+static int resume_call(open_call *call, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
     jobq__step_key key;
-    jobq__step_write write = {.awaited = link_key(call, JOBQ__KEY_REPORT, &key)};
+    jobq__step_write write = {.awaited = call_key(call, JOBQ__KEY_REPORT, &key)};
     int rc;
 
     write.awaited_value = jobq__steps_get(call->job, write.awaited);
@@ -362,24 +376,27 @@ static int resume(open_call *call, jobq_step *step_out)
     if (rc < 0)
         return rc;
     if (!find_child(call, JOBQ_STEP_RUNNING))
-        return finish(call, JOBQ__KEY_REPORT);
+        return finish_call(call, JOBQ__KEY_REPORT);
 
-    /* The flow was withdrawn, and the job has been retried since. */
+    /* A report with unfinished children means that the flow was withdrawn, and that the parent has
+     * been retried since. Delete that report, and start again. */
     record.state = JOBQ_STEP_RUNNING;
     write = (jobq__step_write){.record = &record, .other = {.key = write.awaited}};
     rc = encode_children(call, &record);
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
-    return rc < 0 ? rc : start(call, step_out);
+    return rc < 0 ? rc : start_generation(call, step_out);
 }
 
-/* Sets *step_out only if it suspends the job. */
-static int advance(open_call *call, jobq_step *step_out)
+/* Resumes a waiting call (SUSPENDED), or starts a new or retried one (RUNNING). A call that has
+ * ended needs nothing. *step_out is set only if the job is suspended. */
+static int advance_call(open_call *call, jobq_step *step_out)
 {
     if (call->step->record.state == JOBQ_STEP_SUSPENDED)
-        return resume(call, step_out);
+        return resume_call(call, step_out);
     if (call->step->record.state != JOBQ_STEP_RUNNING)
         return 0;
-    return call->children.count > 0 ? start(call, step_out) : finish(call, JOBQ__KEY_MARKER);
+    return call->children.count > 0 ? start_generation(call, step_out)
+                                    : finish_call(call, JOBQ__KEY_MARKER);
 }
 
 /* ---- undoing --------------------------------------------------------------------------------- */
@@ -398,9 +415,12 @@ static int inspect_flow(open_call *call, jobq__store *store)
     return rc;
 }
 
-/* A failed undo is tried again only if the parent has been retried since. */
+/* Makes a dead child run its undos. Sets has_active_child if the parent must wait for this child.
+ * If the child's undo has already failed, it sets failed_undo_id instead, unless the parent was
+ * retried after that failure. Returns a negative value on error. */
 static int undo_child(open_call *call, jobq__store *store, const jobq_record *child, const char *id)
 {
+    /* After a manual retry, the retry fence is above 0 and deadline_base_ms is the retry's time. */
     const bool was_retried =
         jobq__job_retry_fence(call->job) > 0 && child->died_at_ms <= call->job->deadline_base_ms;
     int rc;
@@ -418,7 +438,8 @@ static int undo_child(open_call *call, jobq__store *store, const jobq_record *ch
     return rc;
 }
 
-/* The flow cancels the child jobs that are alive. The dead ones are examined afterwards. */
+/* Cancels the children that are waiting or running. Once there are none, it undoes the dead ones.
+ * Sets has_active_child if the parent must wait. Returns a negative value on error. */
 static int stop_children(open_call *call, jobq__store *store)
 {
     int rc = inspect_flow(call, store);
@@ -446,11 +467,12 @@ static int stop_children(open_call *call, jobq__store *store)
     return rc;
 }
 
-/* The report ends the wait early, unless the job has received it before. */
+/* Suspends the job for `wait_ms`, or until the report arrives. A report that exists already would
+ * wake the job at once, so it is then not awaited. */
 static int await_children(const open_call *call, int64_t wait_ms)
 {
     jobq__step_key key;
-    jobq__step_write write = {.awaited = link_key(call, JOBQ__KEY_REPORT, &key)};
+    jobq__step_write write = {.awaited = call_key(call, JOBQ__KEY_REPORT, &key)};
     jobq_step step;
     int rc;
 
@@ -488,17 +510,18 @@ int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait
     return call.has_active_child ? await_children(&call, wait_ms) : 0;
 }
 
-/* Child jobs may have succeeded since the record was stored. */
+/* Refreshes the outcomes, because children may have succeeded since the record was stored. They
+ * come from the flow, or from its report if the flow has been deleted. */
 static int read_last_outcomes(open_call *call)
 {
     jobq__step_key key;
-    const jobq_slice report = jobq__steps_get(call->job, link_key(call, JOBQ__KEY_REPORT, &key));
+    const jobq_slice report = jobq__steps_get(call->job, call_key(call, JOBQ__KEY_REPORT, &key));
     const int flow_exists = with_store(call, inspect_flow);
 
     if (flow_exists < 0)
         return flow_exists;
     if (flow_exists)
-        return with_store(call, read_flow);
+        return with_store(call, read_outcomes_from_flow);
     return report.p ? read_report(call, report) : 0;
 }
 
@@ -516,8 +539,8 @@ static int has_committed(jobq__store *store, const char *id)
     return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : undos.commit_position >= 0;
 }
 
-/* The effects of a child job also stay if only its result was lost, or if it failed after a commit.
- * For the undo, it has succeeded without a result. */
+/* Marks failed children as done if their effects remain, so that the call's undo covers them. That
+ * is so if only a child's result was lost, or if it failed after a commit(). */
 static int add_successes_without_result(open_call *call, jobq__store *store)
 {
     for (size_t i = 0; i < call->children.count; i++) {
@@ -574,7 +597,7 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
         return start_undo(&call, request->undo_options, step_out);
     if (rc == 0)
-        rc = advance(&call, step_out);
+        rc = advance_call(&call, step_out);
     if (rc < 0 || jobq_job_is_suspended(job))
         return rc;
 

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes the child jobs that a handler calls and waits for (call.c). They are stored as the members
- * of a batch, one kind of "flow", whose "summary" record counts how many have been pushed.
+ * of a batch, one kind of "flow". In the flow's "summary" record, `created` is the number of
+ * children, and `started` is how many of them have been pushed.
  *
  * The children are pushed in chunks, and the last chunk marks the flow as complete ("sealed"). A
  * worker that has lost the parent's lease may still be pushing while its successor does the same.
- * Each chunk is therefore stored under the queue's coordinator lock, and continues from the count
- * in the summary, so that no child is pushed twice.
+ * Each chunk is therefore stored under the queue's lock, and continues from the count in the
+ * summary, so that no child is pushed twice. A chunk changes only the parent's queue. Children for
+ * other queues are stored as events, which jobq__coordinator_catch_up forwards.
+ *
+ * A parent that stops waiting "withdraws" (cancels) the flow. If the parent is retried, it reopens
+ * the same flow with a higher "generation", and the dead children are retried.
  */
 #include "api/steps/children.h"
 
@@ -24,26 +29,30 @@ enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
 
 typedef struct {
     const jobq__children *children;
-    /* Of the last chunk: */
-    bool is_sealed, has_events, must_retry;
-} creator;
+    /* Set by each store_chunk: */
+    bool is_sealed;  /* no children remain to be pushed */
+    bool has_events; /* the chunk has children for other queues */
+    bool must_retry; /* the reopened flow has dead children */
+} push_state;
 
 typedef struct {
     jobq__event_list events;
-    jobq_slice held_group; /* the parent's ordered group; empty if none, absent until it is read */
+    jobq_slice ordered_group; /* caches read_ordered_group; NULL until it is needed */
 } chunk;
 
-/* Adding a key fails if the child has it already, or has no room for it. Keys that begin with "$"
- * are reserved, and describe the parent. */
-static void inherit_context(const jobq_job *parent, jobq_message *m)
+/* Copies the parent's context to the child, except for the keys that begin with "$", which describe
+ * the parent itself. Errors are ignored: the child keeps a key that it has already, and goes
+ * without one that does not fit. */
+static void inherit_context(const jobq_job *parent, jobq_message *child_message)
 {
-    jobq__member_inherit_trace(parent, m);
+    jobq__member_inherit_trace(parent, child_message);
     for (size_t i = 0; i < parent->header.context_count; i++) {
         const jobq__pair *pair = &parent->header.context[i];
 
         if (!jobq__slice_equal(pair->key, jobq__slice_text("tracestate")) &&
             *(const char *)pair->key.p != '$')
-            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+            jobq_message_add_context(child_message, pair->key.p, pair->key.n, pair->value.p,
+                                     pair->value.n);
     }
     jobq__error_clear();
 }
@@ -53,18 +62,21 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
 {
     const jobq_job *parent = children->parent;
     const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
-    jobq_message *m = children->messages[index];
+    jobq_message *child_message = children->messages[index];
     int rc;
 
-    inherit_context(parent, m);
-    m->inherited = (jobq__inherited_tags){.tags = parent->header.tags};
-    rc = jobq__member_prepare(store, m, parent->queue.p, jobq__job_max_result(parent), link,
-                              (int64_t)index, push);
-    if (!jobq__conf_is_set(m->options, priority))
+    inherit_context(parent, child_message);
+    child_message->inherited = (jobq__inherited_tags){.tags = parent->header.tags};
+    rc = jobq__member_prepare(store, child_message, parent->queue.p, jobq__job_max_result(parent),
+                              link, (int64_t)index, push);
+    if (!jobq__conf_is_set(child_message->options, priority))
         push->priority = parent->priority;
     return rc;
 }
 
+/* Returns the summary of a new flow, which the caller stores. Also writes a description of the
+ * parent, lists the flow as unfinished, and sets a timer that checks that the parent still
+ * waits. */
 static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
 {
     const jobq__flow_summary summary = {
@@ -85,6 +97,7 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
     return summary;
 }
 
+/* Makes the flow run again for a parent that has been retried. */
 static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
 {
     /* A child that has been asked to stop must be dead before it can be retried. */
@@ -97,7 +110,8 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     summary->finished_at_ms = 0;
     summary->is_sealed = summary->is_withdrawn = summary->is_reported = summary->cancels_hard =
         false;
-    jobq__parent_watch_after(txn, summary->id, 0); /* there may be no child to cause a round */
+    /* Have a worker look at the flow at once, because there may be no child left to trigger it. */
+    jobq__parent_watch_after(txn, summary->id, 0);
 }
 
 static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
@@ -122,12 +136,13 @@ static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
     return held;
 }
 
-/* A suspended job keeps the slot of an ordered group, so a child in that group would never run. */
+/* Fails the transaction if a child is in its parent's ordered group. The waiting parent keeps that
+ * group's turn, so the child would never run. */
 static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group, chunk *current)
 {
-    if (!current->held_group.p)
-        current->held_group = read_held_group(txn, parent);
-    if (!txn->error && jobq__slice_equal(group, current->held_group))
+    if (!current->ordered_group.p)
+        current->ordered_group = read_held_group(txn, parent);
+    if (!txn->error && jobq__slice_equal(group, current->ordered_group))
         jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
                                             "job \"%s\" cannot call a child job in its own ordered "
                                             "group \"%.*s\", because each would wait for the "
@@ -156,7 +171,8 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
     if (jobq__slice_equal(push.queue, txn->queue)) {
         if (push.group.n > 0)
             check_group(txn, children->parent, push.group, current);
-        push.ignore_capacity = true; /* the queue may be full of parents */
+        /* A queue that is full of waiting parents would otherwise deadlock. */
+        push.ignore_capacity = true;
         jobq__txn_push(txn, &push);
     } else {
         event.to = push.queue;
@@ -166,7 +182,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
     return event.data.n;
 }
 
-static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary)
+static void add_chunk(jobq__txn *txn, push_state *progress, jobq__flow_summary *summary)
 {
     chunk current = {0};
     size_t bytes = 0;
@@ -174,60 +190,63 @@ static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary
     for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
                        summary->started < summary->created;
          n++)
-        bytes += add_child(txn, self->children, summary, &current);
-    self->has_events = current.events.count > 0;
+        bytes += add_child(txn, progress->children, summary, &current);
+    progress->has_events = current.events.count > 0;
     jobq__event_list_append(&current.events, txn);
     jobq__buf_free(&current.events.events);
 }
 
+/* One transaction: creates or reopens the flow if necessary, and pushes the next chunk of
+ * children. */
 static void store_chunk(jobq__txn *txn, void *user_data)
 {
-    creator *self = user_data;
-    const jobq_slice flow = self->children->flow;
+    push_state *progress = user_data;
+    const jobq_slice flow = progress->children->flow;
     jobq__flow_summary summary;
 
-    self->has_events = false;
+    progress->has_events = false;
     if (!jobq__flow_exists(txn, flow)) {
-        if (self->children->generation > 0)
+        if (progress->children->generation > 0) /* the flow to reopen has expired */
             jobq__txn_fail(txn, txn->error ? txn->error : JOBQ_ENOTFOUND);
-        summary = begin_flow(txn, self->children);
+        summary = begin_flow(txn, progress->children);
     } else if (!jobq__flow_summary_get(txn, flow, &summary) || summary.is_discarded ||
-               summary.created != (int64_t)self->children->count || summary.started < 0) {
+               summary.created != (int64_t)progress->children->count || summary.started < 0) {
         jobq__txn_fail(
             txn, jobq__error_set(
                      JOBQ_EPAYLOAD,
                      "flow \"%.*s\", which has the child jobs of job \"%s\", " JOBQ__IS_UNREADABLE
                      "; use \"retry --fresh\" to start the job again",
-                     (int)flow.n, (const char *)flow.p, self->children->parent->id));
+                     (int)flow.n, (const char *)flow.p, progress->children->parent->id));
         return;
     }
-    if (summary.generation < self->children->generation)
-        reopen_flow(txn, &summary, self->children->generation);
-    self->must_retry = summary.retrying > 0;
+    if (summary.generation < progress->children->generation)
+        reopen_flow(txn, &summary, progress->children->generation);
+    progress->must_retry = summary.retrying > 0;
 
-    /* The event that stops a flow also seals it. */
-    self->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
-    if (self->is_sealed)
+    /* A cancelled flow takes no more children, even if its summary is not sealed yet. */
+    progress->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
+    if (progress->is_sealed)
         return;
 
-    add_chunk(txn, self, &summary);
-    self->is_sealed = summary.started == summary.created;
-    summary.is_sealed = self->is_sealed;
+    add_chunk(txn, progress, &summary);
+    progress->is_sealed = summary.started == summary.created;
+    summary.is_sealed = progress->is_sealed;
     jobq__flow_summary_put(txn, &summary);
 }
 
 int jobq__children_push(jobq__store *store, const jobq__children *children)
 {
     const jobq_slice home = children->parent->queue;
-    creator self = {.children = children};
+    push_state progress = {.children = children};
     int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, home);
 
-    while (rc == 0 && !self.is_sealed) {
-        rc = jobq__txn_run(store, home, store_chunk, &self);
-        if (rc == 0 && self.has_events)
+    while (rc == 0 && !progress.is_sealed) {
+        rc = jobq__txn_run(store, home, store_chunk, &progress);
+        if (rc == 0 && progress.has_events)
             jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
     }
-    /* An id depends on the child's queue, which a run may change before the child is pushed. Only
-     * the flow is sure to have the right ids. */
-    return rc == 0 && self.must_retry ? jobq__flow_retry_dead(store, home, children->flow) : rc;
+    /* The dead children are taken from the flow's own list. The ids that the parent has stored may
+     * be wrong: an id depends on the child's queue, which a later run may have changed before the
+     * push. */
+    return rc == 0 && progress.must_retry ? jobq__flow_retry_dead(store, home, children->flow) : rc;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and reopens the flow whose members are the children of a call (flows/parent.h).
- *
- * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
- * batch or graph of jobs, which are its "members".
+ * Pushes the child jobs that a handler "calls", that is, starts and waits for (call.c). They are
+ * stored as one batch, which is a kind of "flow". If the parent is retried, it reopens the same
+ * flow as its next "generation".
  */
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H
@@ -15,15 +14,14 @@
 
 typedef struct {
     const jobq_job *parent;
-    jobq_slice flow;
+    jobq_slice flow;    /* the id of the batch */
     int64_t generation; /* how often the call has reopened the flow */
     jobq_message *const *messages;
-    jobq_step *outcomes; /* point into the parent's arena */
-    size_t count;
+    jobq_step *outcomes; /* the parent job owns their strings */
+    size_t count;        /* of both arrays */
 } jobq__children;
 
-/* Validates and encodes one child. `push` borrows from its message. Returns 0 or
- * an error code. */
+/* Validates and encodes one child. `push` borrows from its message. Returns 0 or an error code. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push);
 /* Stores the flow and the children that it does not have yet. A new generation also retries the

@@ -11,6 +11,10 @@
  * cursor from which the next try continues. A failure suspends the job until the step's backoff has
  * passed. A try that was cut short by a crash or timeout (an "interruption") is counted by the next
  * run.
+ *
+ * To "suspend" a job is to end its run and put it back in the queue without using an attempt.
+ * job->fence is a number that identifies the current run. A write normally counts as progress,
+ * which resets the job's own tries and timeout, unless it is marked `is_repetition`.
  */
 #include "api/steps/function.h"
 
@@ -46,7 +50,8 @@ void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out)
     step_out->handle = begun->handle;
 }
 
-/* A failure is stored together with the last checkpoint, so the run needs a copy of it. */
+/* Makes `record` the step's record in memory, with its own copy of the caller's cursor. The copy is
+ * needed because a later failure is stored together with the last checkpoint. */
 static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_record *record)
 {
     if (record->value.body) {
@@ -80,7 +85,8 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     if (!begun)
         return JOBQ_EINVAL;
     record = begun->record;
-    /* Otherwise a function that fails after repeating its checkpoint would be retried forever. */
+    /* Only a new cursor is progress and resets the failures. Otherwise a function that always fails
+     * after the same checkpoint would be retried forever. */
     write.is_repetition = jobq__slice_equal(jobq__slice(cursor.body, cursor.n),
                                             jobq__slice(record.value.body, record.value.n));
     if (!write.is_repetition)
@@ -98,14 +104,15 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
         return rc;
 
     step->failures = record.failures;
+    /* A stopping worker ends the run here, and the binding throws to leave the function. If the
+     * function catches that and returns, this state keeps its partial result from being stored. */
     if (jobq__steps_suspend_if_stopping(job, step))
-        /* The function may catch the suspension, and must not store a partial result then. */
         begun->record.state = JOBQ_STEP_SUSPENDED;
     return 0;
 }
 
 /* Returns true, and updates *step, if a checkpoint of the step has suspended the job. */
-static bool was_suspended(const jobq_job *job, jobq_step *step)
+static bool report_if_suspended(const jobq_job *job, jobq_step *step)
 {
     const jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
 
@@ -116,14 +123,15 @@ static bool was_suspended(const jobq_job *job, jobq_step *step)
     return true;
 }
 
-/* `reason` says why there is no result, or is NULL. */
+/* Stores the step or undo as done. `reason` is NULL, or says why the function's result could not be
+ * kept. The result of an undo is ignored. */
 static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, const char *reason)
 {
     jobq__begun_step *begun;
     jobq__step_record record;
     int rc;
 
-    if (was_suspended(job, step))
+    if (report_if_suspended(job, step))
         return 0;
     begun = find_running(job, step);
     if (!begun)
@@ -200,8 +208,8 @@ static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *f
                                  strcmp(failure->error_class, "timed_out") == 0);
 }
 
-static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__job_error error,
-                        bool is_final)
+static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
+                               jobq__job_error error, bool is_final)
 {
     record->error_class = error.class_name.p;
     record->error_message = job->policy.error_class_only ? "" : error.message.p;
@@ -225,27 +233,29 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     jobq__step_record record = begun->record;
     const int64_t delay_ms =
         forbids_retry(&policy, failure) ? -1 : retry_delay(job, &policy, record.failures + 1);
-    jobq__step_write write = {.record = &record, .is_repetition = delay_ms >= 0};
+    const bool will_retry = delay_ms >= 0;
+    jobq__step_write write = {.record = &record, .is_repetition = will_retry};
     int rc;
 
-    add_failure(job, &record, error, /* is_final */ delay_ms < 0);
+    set_failure_fields(job, &record, error, /* is_final */ !will_retry);
     record.is_started = false;
     record.error_code = failure->code;
-    if (delay_ms >= 0) {
+    if (will_retry) {
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY); /* only the time wakes it */
     }
     rc = jobq__steps_write(job, begun, &write);
     if (rc < 0)
         return rc;
+
     if (!job->suspended)
         job->suspension_error = error;
-    if (delay_ms >= 0)
+    if (will_retry)
         begun->record.state = JOBQ_STEP_SUSPENDED;
-    jobq__steps_suspend(job, delay_ms < 0 ? record.ended_at_ms : record.due_at_ms, step_out);
+    jobq__steps_suspend(job, will_retry ? record.due_at_ms : record.ended_at_ms, step_out);
     jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_show(begun, step_out);
-    if (is_undo(begun) && delay_ms < 0)
+    if (is_undo(begun) && !will_retry)
         jobq__undo_end_run(job, begun, step_out);
     return 0;
 }
@@ -257,7 +267,7 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
 
     if (!failure)
         return jobq__error_set(JOBQ_EINVAL, "failure must not be NULL");
-    if (was_suspended(job, step))
+    if (report_if_suspended(job, step))
         return 0;
     begun = find_running(job, step);
     if (!begun)
@@ -266,8 +276,9 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
     return rc < 0 ? rc : store_failure(job, begun, failure, step);
 }
 
-/* Describes the end of the previous run from the job's history. A worker that died may have left
- * no entry there. The strings are in job->scratch. */
+/* Returns why the previous run ended, from the last entry in the job's history that is not a
+ * release. The default is a crash, because a worker that died may have left no entry. The strings
+ * are in job->scratch. */
 static jobq_step_failure read_interruption(jobq_job *job)
 {
     jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
@@ -296,20 +307,25 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
     record->error_code = failure.code;
 
     policy.backoff = (jobq__backoff){.count = 1}; /* a single delay of 0 */
+    /* With unlimited tries (0), max_crashes still ends a step that keeps crashing. */
     has_crashed_too_often =
         policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes;
     is_final = retry_delay(job, &policy, record->failures + 1) < 0 ||
                forbids_retry(&policy, &failure) || has_crashed_too_often;
-    add_failure(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
+    set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
 }
 
-/* Starts a try. The start of a first try is normally not stored, so that a successful step costs a
- * single write; a later run can infer that it was interrupted. It is stored if the step has an
- * undo, or if an interruption would end the step or the job. */
+/* Starts a try, after counting the previous one if it was interrupted. That may use up the tries,
+ * in which case begun->record is FAILED and nothing starts. Returns 0 or an error code.
+ *
+ * The start of a first try is normally not stored, so that a successful step costs a single write;
+ * a later run can infer that it was interrupted. It is stored if the step has an undo, or if an
+ * interruption would end the step or the job. */
 static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy,
                      bool has_undo)
 {
     const bool stores_every_start = has_undo || policy->tries == 1;
+    /* A step that stores every start, but has no record, has never run. */
     const bool was_interrupted =
         (begun->is_stored || !stores_every_start) && jobq__steps_was_interrupted(job, begun);
     jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
@@ -325,6 +341,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
         return rc;
 
+    /* The worker needs these if it has to report a crash or timeout of this try. */
     begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
     begun->timeout_ms = policy->timeout_ms;
     begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
@@ -346,6 +363,7 @@ int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf
 int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                      jobq_step *step_out)
 {
+    /* This is a copy, because jobq__steps_begin_undo switches `begun` to the undo's record. */
     const jobq__step_record step = begun->record;
     const jobq__policy policy = jobq__steps_policy(job, options, /* is_undo */ true);
     int rc;
@@ -367,6 +385,8 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
     return 0;
 }
 
+/* Derives the idempotency key that the function can pass to external services. It includes a stored
+ * "generation", so that a step which was undone gets a new key when it runs again. */
 int jobq_job_step_key(const jobq_job *job, const jobq_step *step, char key_out[JOBQ_STEP_KEY_SIZE])
 {
     const jobq__begun_step *begun = find_running(job, step);

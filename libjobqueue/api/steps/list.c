@@ -24,10 +24,15 @@ static int compare_steps(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Orders the entries that began in the same millisecond. Steps count up from 0. Undos run in
- * reverse, so they count down from the middle of the range. Signals come last. The masks keep
- * damaged numbers from overflowing. */
-static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
+/* Returns a sort key for entries that began in the same millisecond. It puts the steps first, then
+ * the undos, then the signals:
+ *
+ * - A step has its position in the job.
+ * - An undo has `middle` minus that position, because undos run in reverse order.
+ * - A signal has `middle` plus its number.
+ *
+ * The masks only keep damaged numbers from overflowing. */
+static int64_t tie_breaker_of(const jobq__step_record *record, int64_t occurrence)
 {
     const int64_t middle = INT64_MAX / 2;
 
@@ -37,9 +42,10 @@ static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
                                                : record->position;
 }
 
-/* Returns false if the attachment is not a step, a started undo or an unused signal. An unreadable
- * record is listed as a failure, so that the others can still be inspected. */
-static bool describe(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
+/* Decodes an attachment into *out. Returns false if it is not a step, a started undo or an unused
+ * signal. An unreadable record is listed as a failure, so that the others can still be
+ * inspected. */
+static bool decode_entry(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
 {
     jobq_step_info *info = &out->info;
     const char key_kind = jobq__step_key_parse(item.key, &info->name, &info->occurrence);
@@ -58,6 +64,7 @@ static bool describe(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
                                 .error_message = "the record " JOBQ__IS_UNREADABLE};
     if (record.kind == JOBQ_STEP_KIND_UNDO && record.started_at_ms == 0)
         return false;
+    /* The end of a sleep is never stored, because it follows from the due time. */
     if (record.kind == JOBQ_STEP_KIND_SLEEP && now_ms >= record.due_at_ms) {
         record.state = JOBQ_STEP_DONE;
         record.ended_at_ms = record.due_at_ms;
@@ -70,10 +77,12 @@ static bool describe(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
     info->flow_id = record.flow_id;
     if (record.kind == JOBQ_STEP_KIND_WAIT)
         info->signals = record.signals ? record.signals : info->name;
-    out->position = position_of(&record, info->occurrence);
+    out->position = tie_breaker_of(&record, info->occurrence);
     return true;
 }
 
+/* Sets info->has_pending_undo and the idempotency key. That key includes a stored "generation", so
+ * that a step which was undone gets a new one when it runs again. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -103,6 +112,8 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
     if (!queue || !id)
         return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
 
+    /* Pushes and signals that applications have committed in their own transactions may not have
+     * taken effect yet. Apply those of all queues, so that the list includes them. */
     rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = jobq__count_if_failed(
         queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &list->batch, &stored));
@@ -114,7 +125,7 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
         return jobq__error_nomem();
     list->undos = jobq__undos_of(stored.items, stored.item_count);
     for (size_t i = 0; i < stored.item_count; i++)
-        if (describe(stored.items[i], stored.now_ms, &list->steps[list->count]))
+        if (decode_entry(stored.items[i], stored.now_ms, &list->steps[list->count]))
             jobq__step_list_add_undo_and_key(list, &list->steps[list->count++].info);
     qsort(list->steps, list->count, sizeof(*list->steps), compare_steps);
     return 0;

@@ -14,8 +14,8 @@ typedef struct {
 } jobq__listed_step;
 
 typedef struct {
-    jobq_batch batch; /* owns the rest; its first record is the job */
-    jobq__undos undos;
+    jobq_batch batch;         /* owns all memory of the list; batch.first is the job */
+    jobq__undos undos;        /* the state of the functions that compensate the steps */
     jobq__listed_step *steps; /* in the order in which they began */
     size_t count;
 } jobq__step_list;

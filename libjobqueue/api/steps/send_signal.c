@@ -14,15 +14,16 @@
 #include "util/error.h"
 #include "util/hash.h"
 
-/* Records the signal in the application's transaction. It is delivered after the commit. */
+/* Writes the signal in the application's transaction, to be delivered after the commit. Returns 0,
+ * JOBQ_SIGNAL_JOB_ENDED if the job is dead, or an error code. */
 static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq_step_value value,
-                        int64_t token)
+                        int64_t key_hash)
 {
     jobq__buf message = {0};
     bool is_dead = false;
     int rc = jobq__check_id(id, strlen(id)) < 0
                  ? JOBQ_ENOTFOUND
-                 : jobq__deferred_encode_signal(&message, id, name, value, token);
+                 : jobq__deferred_encode_signal(&message, id, name, value, key_hash);
 
     if (rc == 0)
         rc = jobq__view_add_message(view, jobq__slice_text(id), jobq__slice(message.p, message.n),
@@ -37,8 +38,9 @@ static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq
 int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value,
                       const char *key)
 {
-    /* The token identifies a repeated signal. Its lowest bit is set, because 0 means "no key". */
-    const int64_t token =
+    /* `key` is an optional idempotency key: a signal that repeats it is not delivered again. The
+     * lowest bit of its hash is set, because 0 means "no key". */
+    const int64_t key_hash =
         key ? (int64_t)(jobq__hash64(JOBQ__HASH64_START, key, strlen(key)) | 1) : 0;
     int rc;
 
@@ -54,16 +56,18 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
         return rc;
     if (key && !*key)
         return jobq__error_invalid("key", "the key of signal \"%s\" must not be empty", name);
-    if (queue->parent) {
-        rc = defer_signal(queue, id, name, value, token);
+    if (queue->parent) { /* the handle is a view */
+        rc = defer_signal(queue, id, name, value, key_hash);
     } else {
+        /* Pushes and signals that were committed earlier through views must take effect first. */
         rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0));
         if (rc >= 0)
-            rc = jobq__signal_deliver(queue->store, id, name, value, token, /* no_wait */ false);
+            rc = jobq__signal_deliver(queue->store, id, name, value, key_hash, /* no_wait */ false);
         jobq__count_if_failed(queue, rc);
     }
     if (rc != JOBQ_ENOTFOUND || !key)
         return rc;
-    jobq__error_clear(); /* the sender may be repeating the signal that let the job finish */
+    /* With a key, a missing job is no error: this may repeat the very signal that let it finish. */
+    jobq__error_clear();
     return JOBQ_SIGNAL_JOB_ENDED;
 }

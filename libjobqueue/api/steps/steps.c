@@ -12,6 +12,10 @@
  * A step that must wait suspends the job, which frees its process. The job names one key of its
  * stored data that it "awaits". When that key is written or the due time comes, the handler runs
  * again from the top.
+ *
+ * Each step starts with jobq__step_begin. It sets *step_out to the stored state, or to RUNNING if
+ * the step has yet to be carried out. It leaves `begun` NULL if the step must not proceed in this
+ * run.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
@@ -59,6 +63,8 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
+    /* The job fails instead of committing if this run has bypassed a step that may still need its
+     * undo. SUSPENDED then tells the handler to return. */
     rc = jobq__undo_fail_if_unreached(job, "committed");
     if (rc != 0) {
         step_out->state = JOBQ_STEP_SUSPENDED;
@@ -122,6 +128,8 @@ int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_s
 
 /* ---- sleeps and waits ------------------------------------------------------------------------ */
 
+/* Fails the job because two concurrent branches of its handler wait at once, although a job can
+ * await only one key. Returns JOBQ_EINVAL. */
 int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
 {
     struct jobq_error error;
@@ -133,7 +141,8 @@ int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
                         "one after the other, or for several signals or child jobs in one step",
                         name, job->id);
     jobq__error_save(&error);
-    if (!job->undo_run) /* there, an undo has suspended the job */
+    /* A job that is being undone was suspended by an undo, not by a wait, and must not fail. */
+    if (!job->undo_run)
         jobq__job_force_failure(
             job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_NONE,
             jobq__step_error_copy(job, &(jobq__begun_step){.name = name},
@@ -141,6 +150,7 @@ int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
     return jobq__error_restore(&error);
 }
 
+/* `min_ms` is 0, or -1 where that value is allowed and means "no timeout". */
 static int check_duration(const char *what, int64_t ms, int64_t min_ms)
 {
     if (ms >= min_ms && ms <= JOBQ__TEN_YEARS_MS)
@@ -149,14 +159,16 @@ static int check_duration(const char *what, int64_t ms, int64_t min_ms)
                                (long long)ms);
 }
 
-/* Awaits `key`. The first run also stores the due time, so that later runs do not start again. */
+/* Stores `key` as the one that wakes the job; the caller suspends it. The first run also stores the
+ * due time, so that later runs keep it. A `duration_ms` of -1 means no due time. */
 static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int64_t duration_ms)
 {
     jobq__step_record record = begun->record;
     jobq__step_write write = {.record = begun->is_stored ? NULL : &record, .awaited = key};
 
     record.state = JOBQ_STEP_SUSPENDED;
-    /* The wait must not end early, so it counts from the latest time that it can be now. */
+    /* Our estimate of the store's clock may be behind. Adding the largest possible lag ensures that
+     * the wait does not end early. */
     if (duration_ms > 0)
         record.started_at_ms = jobq__steps_now(job) + jobq__steps_clock_lag(job);
     record.due_at_ms = duration_ms < 0 ? 0 : record.started_at_ms + duration_ms;
@@ -200,7 +212,9 @@ typedef struct {
     jobq__step_key key; /* of that signal, or else the key to await */
 } signal_wait;
 
-/* A job can await only one key, so a wait for several names awaits the arrival of any signal. */
+/* Looks for the oldest unused signal with one of the names, and sets wait->found, signal and key.
+ * If there is none, wait->key is the key to await. For one name, that is the key of its next
+ * signal. For several, it is the "arrival" key, which the next signal of any name writes. */
 static int find_signal(jobq_job *job, signal_wait *wait)
 {
     jobq__steps_next_arrival(job, &wait->key);
@@ -236,7 +250,7 @@ static int end_wait(jobq_job *job, jobq__begun_step *begun, const signal_wait *w
 
     record.state = wait->found ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
     record.ended_at_ms = jobq__steps_now(job);
-    if (record.ended_at_ms < record.started_at_ms) /* see await_key */
+    if (record.ended_at_ms < record.started_at_ms) /* await_key may have set a future start */
         record.ended_at_ms = record.started_at_ms;
     if (wait->found) {
         record.value = wait->signal.value;
@@ -287,6 +301,8 @@ static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wa
     return rc < 0 ? rc : end_wait(job, begun, wait);
 }
 
+/* Sets *index_out to the index in wait->names of the signal that ended the wait. Fails if the
+ * handler has changed and no longer lists that name. */
 static int find_taken_name(const jobq__begun_step *begun, const signal_wait *wait,
                            size_t *index_out)
 {
@@ -311,6 +327,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
 
     if (!names || count == 0)
         return jobq__error_invalid("names", "a wait needs at least one signal name");
+    /* The first name is also the step's name, which jobq__step_begin validates. */
     for (size_t i = 1; rc == 0 && i < count; i++)
         rc = jobq__step_check_name("signal", names[i]);
     if (rc < 0)

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out what a job's steps and undos are doing now. A step's record does not tell that, because
- * it stays as it is when the job dies or is undone, and a running step may have none.
+ * Works out what a job's steps and undos are doing now, for the console and the dashboard.
  *
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step when its job gives up, like a
- * compensation in a saga.
+ * not repeat it. An undo is a function that reverses a step, like a compensation in a saga. It is
+ * "pending" while it may still have to run, and the undos are "requested" when the job gives up or
+ * is cancelled.
+ *
+ * A step's stored record is not enough: it stays as it is when the job dies or is undone, and a
+ * running step may have none. This file therefore combines the records with the state of the job
+ * (list->batch.first) and with its worker's last heartbeat.
  */
 #include <jobqueue/sys/step_summary.h>
 #include <stdlib.h>
@@ -17,7 +21,7 @@
 #include "util/str.h"
 
 typedef struct {
-    jobq_step_summary summary; /* must be first */
+    jobq_step_summary summary; /* must be first: jobq_step_summary_free casts it back */
     jobq__step_list list;
     jobq_workers *workers;
 } owned_summary;
@@ -57,7 +61,8 @@ static jobq_undo_state undo_state_of(const jobq__step_list *list)
     if (!undos->is_requested)
         return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
     if (job->state != JOBQ_DEAD) {
-        /* The fence counts all deliveries, and a manual retry resets the counters. */
+        /* The request may be left over from before a manual retry. The fence counts all deliveries,
+         * and the counter only those since that retry, so their difference dates the retry. */
         const int64_t fence_at_retry = job->fence - job->counters.deliveries;
 
         return jobq__undos_are_in_progress(undos, fence_at_retry) ? JOBQ_UNDO_STATE_UNDOING
@@ -75,7 +80,9 @@ static int compare_newest_first(const void *left, const void *right)
     return (a->record.position < b->record.position) - (a->record.position > b->record.position);
 }
 
-/* An undo stays pending when a retry discards its step, so the listed steps may not have all. */
+/* Sets the number of pending undos and the titles of the newest ones. It reads the undos' own
+ * records instead of the listed steps, because an undo stays pending when a retry discards its
+ * step. */
 static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
 {
     const jobq__undos *undos = &list->undos;
@@ -99,8 +106,11 @@ static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
     return 0;
 }
 
-/* Marks the steps from which a dead job can be retried. Such a retry discards all later steps, but
- * must not discard a call of child jobs that has an undo (orchestration/steps/discard.h). */
+/* Marks the steps from which a dead job can be retried, going backwards from the last one.
+ *
+ * Such a retry discards all later steps. It must not discard a step that has pushed child jobs (it
+ * has a flow_id) and has an undo, because the children would be pushed twice. The search ends at
+ * such a step, and a retry from the very beginning ("fresh") is allowed only if there is none. */
 static void add_allowed_retries(jobq_step_summary *summary, const jobq__undos *undos)
 {
     for (size_t i = summary->count; i-- > 0;) {
@@ -117,7 +127,7 @@ static void add_allowed_retries(jobq_step_summary *summary, const jobq__undos *u
 
 /* ---- the step that the worker reports -------------------------------------------------------- */
 
-static jobq_running_step find_report(const jobq_workers *workers, const jobq_record *job)
+static jobq_running_step find_step_in_heartbeat(const jobq_workers *workers, const jobq_record *job)
 {
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *worker = jobq_workers_get(workers, i);
@@ -131,10 +141,10 @@ static jobq_running_step find_report(const jobq_workers *workers, const jobq_rec
 }
 
 /* Adds the running step that the worker's last heartbeat names, unless it has been stored since. */
-static void add_reported_step(owned_summary *owned)
+static void add_step_from_heartbeat(owned_summary *owned)
 {
     const jobq__undos *undos = &owned->list.undos;
-    const jobq_running_step step = find_report(owned->workers, owned->list.batch.first);
+    const jobq_running_step step = find_step_in_heartbeat(owned->workers, owned->list.batch.first);
     jobq_step_info info = {.name = step.name,
                            .occurrence = step.occurrence,
                            .kind = JOBQ_STEP_KIND_FUNCTION,
@@ -150,7 +160,7 @@ static void add_reported_step(owned_summary *owned)
 
 /* ---- the status of each step ----------------------------------------------------------------- */
 
-/* Whether the job is in this step, which has no outcome, or will return to it. */
+/* For a step without an outcome: whether the job is in it now or will return to it. */
 static bool is_current(const jobq__step_list *list, const jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -180,6 +190,7 @@ static const char *status_of(const jobq__step_list *list, const jobq_step_info *
     return is_reserved ? "running" : "unfinished";
 }
 
+/* Sets each step's title and status, and the summary's running and waiting steps. */
 static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
 {
     int64_t last_stored_ms = 0;
@@ -194,7 +205,8 @@ static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
         step->status = status_of(list, info);
         if (strcmp(step->status, "running") == 0)
             summary->running = step;
-        /* A deployment may have removed an earlier wait, so the last one counts. */
+        /* The last waiting step wins. An earlier one may have been removed from the handler's code,
+         * which leaves its record unfinished. */
         if (strcmp(step->status, "waiting") == 0)
             summary->waiting = step;
         if (info->kind != JOBQ_STEP_KIND_SIGNAL && stored_ms > last_stored_ms)
@@ -221,19 +233,21 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
             return rc;
     }
 
+    /* The extra element is for the step from the heartbeat. */
     summary->steps = jobq_batch_alloc(&list->batch, (list->count + 1) * sizeof(*summary->steps));
     if (!summary->steps)
         return jobq__error_nomem();
     for (size_t i = 0; i < list->count; i++)
         summary->steps[summary->count++].info = list->steps[i].info;
-    add_reported_step(owned);
+    add_step_from_heartbeat(owned);
     summary->undo_state = undo_state_of(list);
     if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
         rc = add_pending_undos(summary, list);
         if (rc < 0)
             return rc;
     }
-    if (job->state == JOBQ_DEAD && summary->undo_state < JOBQ_UNDO_STATE_UNDOING)
+    if (job->state == JOBQ_DEAD && (summary->undo_state == JOBQ_UNDO_STATE_NONE ||
+                                    summary->undo_state == JOBQ_UNDO_STATE_PENDING))
         add_allowed_retries(summary, &list->undos);
     return describe_steps(summary, list);
 }

@@ -10,6 +10,10 @@
  * once per pending undo, newest first: it replays the stored steps until it reaches that one, and
  * calls the undo. After the last undo, the job becomes dead with its original error. If an undo
  * fails for good, the reason is undo_failed instead.
+ *
+ * job->undo_run is set during those runs. A "fence" is the number of a run, and
+ * jobq__job_retry_fence is that of the last run before a manual retry. Comparing fences thus tells
+ * whether the request came before that retry.
  */
 #include "api/steps/undo.h"
 
@@ -20,8 +24,8 @@
 
 /* ---- reading the steps ----------------------------------------------------------------------- */
 
-/* Discards what the job did before it was undone. */
-static int begin_again(jobq_job *job, const jobq__undos *undos)
+/* Deletes the undone steps and the request, so that the retried job runs those steps again. */
+static int discard_undone_steps(jobq_job *job, const jobq__undos *undos)
 {
     jobq__attachment_writes writes;
     int rc = jobq__discard_undone_steps(undos, &job->arena, &writes);
@@ -30,7 +34,9 @@ static int begin_again(jobq_job *job, const jobq__undos *undos)
     return rc < 0 ? rc : jobq__steps_load(job);
 }
 
-static int read_request(jobq_job *job)
+/* Sets job->undo_run for a job that has a request. If the job was completely undone and has been
+ * retried since, it starts afresh instead. */
+static int apply_undo_request(jobq_job *job)
 {
     jobq__undos undos;
     const int rc = jobq__steps_undos(job, &undos);
@@ -38,7 +44,7 @@ static int read_request(jobq_job *job)
     if (rc < 0)
         return rc;
     if (!jobq__undos_are_in_progress(&undos, jobq__job_retry_fence(job)))
-        return begin_again(job, &undos);
+        return discard_undone_steps(job, &undos);
     job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));
     if (!job->undo_run)
         return jobq__error_nomem();
@@ -54,14 +60,15 @@ int jobq__undo_load(jobq_job *job)
         return 0;
     rc = jobq__steps_load(job);
     if (rc == 0 && jobq__steps_get(job, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY)).p) {
-        rc = read_request(job);
+        rc = apply_undo_request(job);
         if (rc < 0)
             job->steps = NULL; /* no step may continue the job by mistake */
     }
     return rc;
 }
 
-/* Returns 1 if job->steps is set, 0 if the job can have no steps, or an error code. */
+/* Loads the steps, unless the job has no stored data ("attachments") or is not running. Returns 1
+ * if job->steps is set, 0 if there is nothing to load, or an error code. */
 static int load_if_stored(jobq_job *job)
 {
     int rc;
@@ -93,7 +100,8 @@ static void end_with_message(jobq_job *job, uint8_t reason, const char *message)
                             (jobq__job_error){.message = jobq__slice_text(message)});
 }
 
-/* The error's message says why the undo of that step cannot succeed. */
+/* Ends the job as undo_failed, with the step's name added to `error`. `occurrence` counts the
+ * earlier steps of that name. */
 static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
                             jobq__job_error error)
 {
@@ -125,7 +133,7 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
                                           jobq__slice_text(record->error_message),
                                           jobq__slice_text(record->error_where),
                                           jobq__slice_text(record->error_trace)});
-    else if (job->undo_run && job->undo_run->undos.pending == 1)
+    else if (job->undo_run && job->undo_run->undos.pending == 1) /* this was the last one */
         jobq__undo_finish(job);
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
 }
@@ -138,11 +146,13 @@ void jobq_job_give_up(jobq_job *job)
         job->cause.gives_up = true;
 }
 
-static bool has_outcome(const jobq_job *job)
+static bool has_run_ended(const jobq_job *job)
 {
     return job->suspended || job->must_fail || job->settled;
 }
 
+/* For a framework that must not report a failure before the undos have run. If some are pending,
+ * this gives up the job, ends the run and returns 1. Otherwise it returns 0 or an error code. */
 int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 {
     jobq__undos undos;
@@ -151,7 +161,7 @@ int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 
     if (has_steps <= 0)
         return has_steps;
-    if (job->undo_run || has_outcome(job))
+    if (job->undo_run || has_run_ended(job))
         return 0;
     rc = jobq__steps_undos(job, &undos);
     if (rc < 0 || undos.pending == 0)
@@ -173,8 +183,10 @@ int jobq_job_is_undoing(jobq_job *job)
     return has_steps <= 0 ? has_steps : job->undo_run != NULL;
 }
 
-/* For a handler that has returned without continuing its steps or running an undo. */
-static int fail_if_unfinished(jobq_job *job)
+/* Handles a handler that has returned without beginning a step or running an undo. The job fails if
+ * undos are pending, because the handler no longer reaches them. If it is being undone and none is
+ * left, it ends with its original error. */
+static int handle_return_without_steps(jobq_job *job)
 {
     const struct jobq__undo_run *run = job->undo_run;
     char message[JOBQ__UNDO_MESSAGE_SIZE];
@@ -215,8 +227,10 @@ int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
     return 1;
 }
 
-/* For a handler that has returned after some steps. */
-static int check_completion(jobq_job *job)
+/* Handles a handler that has returned from an ordinary run with steps. The job fails if it has
+ * bypassed a step with a pending undo. If the handler has caught the failure of such a step, the
+ * job runs again to undo that step. Returns a negative value on error. */
+static int handle_return_after_steps(jobq_job *job)
 {
     const int rc = jobq__undo_fail_if_unreached(job, "returned");
 
@@ -228,14 +242,17 @@ static const char *text_of(jobq_slice text)
     return text.p ? text.p : "";
 }
 
+/* Called after the handler has ended. Returns 1 and fills *end_out if the job must fail because of
+ * its undos, and otherwise 0 or an error code. */
 int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
 {
     const int has_steps = load_if_stored(job);
 
     if (has_steps <= 0)
         return has_steps;
-    if (!has_outcome(job)) {
-        const int rc = job->cause.began_step ? check_completion(job) : fail_if_unfinished(job);
+    if (!has_run_ended(job)) {
+        const int rc = job->cause.began_step ? handle_return_after_steps(job)
+                                             : handle_return_without_steps(job);
 
         if (rc < 0)
             return rc;
@@ -243,6 +260,8 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
     if (job->forced_reason == JOBQ__REASON_NONE)
         return 0;
 
+    /* Forcing the failure has set this flag to stop the handler. The caller must now see a failed
+     * job, and not a waiting one. */
     job->suspended = false;
     *end_out = (jobq_undo_end){.reason = jobq__reason_name(job->forced_reason),
                                .error_class = text_of(job->suspension_error.class_name),
