@@ -6,10 +6,13 @@ declare(strict_types=1);
 // usage: php overrides.php APPLICATION SOURCE_DIRECTORY
 // Loads every class of an adapter. Prints the methods that would become a fatal error, or lose an argument, if the
 // method of another package that they override or implement gained an optional parameter.
+// To be safe, such a method must end in `...$arguments` and pass them to its parent. The tests of the Laravel and
+// Symfony adapters run this script. APPLICATION is a directory in which Composer has installed the framework.
 
 [, $application, $directory] = $argv;
 require "$application/vendor/autoload.php";
 
+/** Returns whether the method overrides or implements one of another Composer package. */
 function overridesPackage(ReflectionMethod $method): bool
 {
     foreach (class_parents($method->class) + class_implements($method->class) as $base) {
@@ -22,6 +25,7 @@ function overridesPackage(ReflectionMethod $method): bool
     return false;
 }
 
+/** Returns why the method is unsafe, or null if it is safe. */
 function findProblem(ReflectionMethod $method): ?string
 {
     if (!$method->isVariadic()) {
@@ -29,6 +33,7 @@ function findProblem(ReflectionMethod $method): ?string
     }
     $start = $method->getStartLine() - 1;
     $code = implode(array_slice(file($method->getFileName()), $start, $method->getEndLine() - $start));
+    // Captures the argument list of each call of the parent method. (?1) matches nested parentheses.
     preg_match_all("/parent::$method->name(\((?:[^()]|(?1))*\))/", $code, $calls);
     foreach ($calls[1] as $arguments) {
         if (!str_contains($arguments, '...$arguments')) {

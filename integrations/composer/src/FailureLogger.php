@@ -11,12 +11,16 @@ use Psr\Log\LoggerInterface;
 use Psr\Log\LogLevel;
 
 /**
- * Logs each failed attempt, and each job that has failed permanently (is dead).
+ * Logs each failed attempt, and each job that has failed permanently (is dead). Payloads are not logged.
  *
- * Records have the level "error", or "warning" for RetryAfter and for a job that died of an
- * attempt that was logged as an error. Their context has the keys job_id,
- * job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if it has a trace,
- * exception. A dead job adds job_reason. Payloads are not logged.
+ * Records have the level "error", with these exceptions:
+ *
+ * - "warning" if the handler threw RetryAfter to ask for a later retry.
+ * - "warning" for a dead job whose last attempt was logged as an error, so that one failure raises one alert.
+ * - "info" for a cancelled job.
+ *
+ * Their context has the keys job_id, job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if it
+ * has a trace, exception. A dead job adds job_reason.
  */
 final class FailureLogger
 {
@@ -37,12 +41,13 @@ final class FailureLogger
 
     private function onException(Event $event): void
     {
+        // "stopped" means that the worker interrupted the handler, for example to shut down. That is no failure.
         if ($event->data['outcome'] !== 'stopped') {
             $this->logAttempt($event);
         }
     }
 
-    /** An attempt that ended with an exception has been logged by onException(). */
+    /** Logs a timeout, unless the event names an exception class. In that case onException() has logged it. */
     private function onTimeout(Event $event): void
     {
         if (empty($event->data['class'])) {
@@ -83,7 +88,8 @@ final class FailureLogger
     {
         $job = $event->data['info'];
         assert($job instanceof JobInfo);
-        $cause = $job->lastError['message'] ?? '' ?: $job->reason;
+        $lastMessage = $job->lastError['message'] ?? '';
+        $cause = $lastMessage ?: $job->reason;
         $context = self::context($job) + ['job_reason' => $job->reason];
         if ($job->reason === 'cancelled') {
             $this->log($job, LogLevel::INFO, "Queue job $job->name $job->id was cancelled", $context);
@@ -109,7 +115,7 @@ final class FailureLogger
     }
 
     /**
-     * Replaces control characters, so that an error message cannot forge log lines.
+     * Writes one record. It replaces control characters, so that an error message cannot forge log lines.
      *
      * @param array<string, mixed> $context
      */
@@ -125,7 +131,8 @@ final class FailureLogger
 
             return;
         }
-        // Crashes and dead jobs are logged outside the SentryScope middleware.
+        // The logger may forward the record to Sentry, where it needs the job's tags. The middleware SentryScope sets
+        // them only while a handler runs, but crashes and dead jobs are logged later.
         \Sentry\withScope(static function (\Sentry\State\Scope $scope) use ($job, $write): void {
             $scope->setTags(SentryScope::tagsOf($job));
             $write();

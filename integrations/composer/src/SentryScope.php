@@ -23,7 +23,8 @@ final class SentryScope
         $hub = SentrySdk::getCurrentHub();
         $scope = $hub->pushScope();
         $scope->setTags(self::tagsOf($job));
-        // A cleanup runs after the listeners of job.exception, which report the error in this scope.
+        // The scope must stay until the listeners of job.exception have reported the error. A deferred callback runs
+        // after them, whereas a finally block would run before.
         $job->defer(static fn() => self::pop($hub, $scope));
 
         return $next();
@@ -40,11 +41,12 @@ final class SentryScope
         return ['job.name' => $job->name, 'job.tags' => $tags ? implode(',', $tags) : '-'];
     }
 
-    /** Also pops the scopes that the job has left above $scope. */
+    /** Pops $scope, and any scopes that the job has pushed and left above it. */
     private static function pop(HubInterface $hub, Scope $scope): void
     {
         $top = null;
         do {
+            // This only reads the top scope, for which the hub has no getter.
             $hub->configureScope(static function (Scope $current) use (&$top): void {
                 $top = $current;
             });

@@ -14,6 +14,8 @@ use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
  * A timeout, exit() or a crash ends the process before Messenger can record a failure. The next delivery fails here
  * instead of being handled, so that Messenger's retry strategy, failure transport and listeners apply.
  *
+ * Transport::receive() finds such an attempt in the job's history, and puts its error into JobStamp::$abort.
+ *
  * @internal
  */
 final class AbortMiddleware implements MiddlewareInterface

@@ -46,6 +46,7 @@ final class CompilerPass implements CompilerPassInterface
         }
         $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
 
+        // ErrorDetails does the work of this listener, but masks secrets in the error.
         $listener = 'messenger.failure.add_error_details_stamp_listener';
         if ($container->hasDefinition($listener)) {
             $container->getDefinition($listener)->setClass(ErrorDetails::class);
@@ -53,6 +54,7 @@ final class CompilerPass implements CompilerPassInterface
         $this->addFailureTransports($container);
         $this->addConnections($container);
         if (function_exists('Sentry\withScope')) {
+            // SentryReporter follows this setting of Sentry's bundle. The last configuration file that has it wins.
             /** @var list<array{messenger?: array{capture_soft_fails?: bool|string}}> $configs */
             $configs = $container->getExtensionConfig('sentry');
             $settings = array_column(array_column($configs, 'messenger'), 'capture_soft_fails');
@@ -64,13 +66,15 @@ final class CompilerPass implements CompilerPassInterface
     }
 
     /**
-     * Returns the middleware of a bus with that of the bundle added.
+     * Returns the middleware of a bus with that of the bundle added. Each class says why it is needed: for example,
+     * "abort_middleware" is AbortMiddleware.
      *
      * @param list<array{id: string}> $middleware
      * @return list<array{id: string}>
      */
     private static function addMiddleware(array $middleware): array
     {
+        // Each key is a middleware of Messenger, and its value goes before it, or to the front if the bus lacks it.
         $insertBefore = [
             'dispatch_after_current_bus' => 'deferred_dispatch_guard',
             'send_message' => 'child_middleware',
@@ -89,6 +93,8 @@ final class CompilerPass implements CompilerPassInterface
     }
 
     /**
+     * Returns the indexes at which a bus lists one of Messenger's middleware, by its short name or its service id.
+     *
      * @param list<array{id: string}> $middleware
      * @return list<int>
      */
@@ -135,7 +141,14 @@ final class CompilerPass implements CompilerPassInterface
             ->addArgument(array_keys($withOwnSetting));
     }
 
-    /** Gives each Doctrine connection a SchemaFilter, a TransactionObserver, and a copy for StoreConnections. */
+    /**
+     * Registers three services for each Doctrine connection:
+     *
+     * - A SchemaFilter, which hides jobqueue's tables from migrations.
+     * - A TransactionObserver, which follows commits and rollbacks.
+     * - A copy that is never opened, from which StoreConnections reads the configured parameters. It lacks the
+     *   application's wrapperClass, which may switch to another database.
+     */
     private function addConnections(ContainerBuilder $container): void
     {
         $observers = $configured = [];

@@ -19,7 +19,7 @@ final class Configuration
     /** @param ArrayNodeDefinition<*> $root */
     public static function define(ArrayNodeDefinition $root): void
     {
-        self::pool(
+        self::definePool(
             $root
                 ->children()
                 ->arrayNode('pools')
@@ -29,7 +29,7 @@ final class Configuration
                 ->arrayPrototype()
                 ->children(),
         );
-        self::limit(
+        self::defineLimit(
             $root
                 ->children()
                 ->arrayNode('limits')
@@ -42,11 +42,15 @@ final class Configuration
             ->arrayNode('job_log_channels')
             ->info('The Monolog channels to copy to job logs, in addition to "app"')
             ->stringPrototype();
-        self::dashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
+        self::defineDashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
     }
 
-    /** @param NodeBuilder<*> $pool */
-    private static function pool(NodeBuilder $pool): void
+    /**
+     * A pool is a set of worker processes. Its keys match the options of jobqueue:work, which WorkCommand describes.
+     *
+     * @param NodeBuilder<*> $pool
+     */
+    private static function definePool(NodeBuilder $pool): void
     {
         $pool
             ->arrayNode('transports')
@@ -71,8 +75,13 @@ final class Configuration
         }
     }
 
-    /** @param NodeBuilder<*> $limit */
-    private static function limit(NodeBuilder $limit): void
+    /**
+     * A limit caps the concurrency or rate of a transport's messages across all workers. The keys group, name, tag and
+     * arg select the messages. Except for `transport`, the keys are arguments of Queue::limit().
+     *
+     * @param NodeBuilder<*> $limit
+     */
+    private static function defineLimit(NodeBuilder $limit): void
     {
         $limit->stringNode('transport')->isRequired();
         $limit->stringNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
@@ -87,7 +96,7 @@ final class Configuration
     }
 
     /** @param NodeBuilder<*> $dashboard */
-    private static function dashboard(NodeBuilder $dashboard): void
+    private static function defineDashboard(NodeBuilder $dashboard): void
     {
         $dashboard
             ->stringNode('transport')

@@ -17,7 +17,8 @@ use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
 /**
- * `bin/console jobqueue COMMAND`: the library's command line on the store of a transport.
+ * `bin/console jobqueue COMMAND`: runs a command of the standalone jobqueue program, such as `status` or `retry`, on
+ * the store (database or Redis server) of a transport. The PHP extension parses and executes the command.
  *
  * @internal
  */
@@ -35,9 +36,11 @@ final class ConsoleCommand extends Command
     protected function execute(InputInterface $input, OutputInterface $output, mixed ...$arguments): int
     {
         if (!($input instanceof ArgvInput)) {
-            $input->bind($this->getDefinition()); // Throws for an option that would be lost.
+            // Only a real command line can pass on options that Symfony does not know. This throws for any other input
+            // that has one, instead of dropping the option.
+            $input->bind($this->getDefinition());
         }
-        // Symfony's signal handlers would not run until the extension's command has ended. jobqueue:work sets its own.
+        // Lets Ctrl-C end the process. Symfony's signal handlers would not run until the extension has returned.
         if ($output instanceof ConsoleOutputInterface && function_exists('pcntl_signal')) {
             pcntl_signal(SIGINT, SIG_DFL);
             pcntl_signal(SIGTERM, SIG_DFL);
@@ -45,6 +48,7 @@ final class ConsoleCommand extends Command
 
         $line = self::parse($input);
         $console = $this->getApplication();
+        // A command that exists in Symfony takes precedence: "jobqueue work" runs "jobqueue:work".
         if ($console?->has($line->frameworkName())) {
             return $console->doRun($line->frameworkInput(), $output);
         }
@@ -52,11 +56,11 @@ final class ConsoleCommand extends Command
             return $line->printHelp($console, $output);
         }
 
-        $name = $line->storeName();
-        $transport = $name === null ? $this->transports->first() : $this->transports->get($name);
+        $transportName = $line->storeName();
+        $transport = $transportName === null ? $this->transports->first() : $this->transports->get($transportName);
         if (
             $output instanceof ConsoleOutputInterface &&
-            $name === null &&
+            $transportName === null &&
             count($this->transports->namesByLocation()) > 1
         ) {
             $output->getErrorOutput()->writeln('note: using the first of several stores; select one with --transport');
@@ -65,7 +69,10 @@ final class ConsoleCommand extends Command
         return $line->run($transport->store, $output);
     }
 
-    /** Symfony answers --help with its own command, which knows only generic options. This answers and silences it. */
+    /**
+     * Prints the extension's help for `jobqueue ... --help`. Symfony goes on to run its own help command, which knows
+     * only the generic options, so the output is then set to quiet.
+     */
     public static function replaceHelp(ConsoleCommandEvent $event): void
     {
         $command = $event->getCommand();

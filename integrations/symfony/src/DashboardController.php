@@ -20,6 +20,9 @@ use Symfony\Component\Security\Csrf\CsrfTokenManagerInterface;
 /**
  * Serves the dashboard behind the application's login.
  *
+ * Viewing needs the role in the setting view_role, and changes need that in change_role. If a role is not configured,
+ * only a local request in the environment "dev" has that permission.
+ *
  * @internal
  */
 final class DashboardController
@@ -44,8 +47,8 @@ final class DashboardController
             $this->environment === 'dev' && extension_loaded('jobqueue')
                 ? Dashboard::whyNotLocal($request->server->getString('REMOTE_ADDR'), $request->headers->all())
                 : null;
-        $isDeveloper = $this->environment === 'dev' && !$whyNotLocal;
-        if (!$this->isGranted($this->config['view_role'], $isDeveloper)) {
+        $isLocalDevelopment = $this->environment === 'dev' && !$whyNotLocal;
+        if (!$this->isGranted($this->config['view_role'], $isLocalDevelopment)) {
             // The firewall answers AccessDeniedException with its login page.
             if ($this->config['view_role'] !== null && $this->authorization) {
                 throw new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.");
@@ -79,11 +82,11 @@ final class DashboardController
                 : $this->transports->get($this->config['transport']);
         $dashboard = new Dashboard(
             $transport->store,
-            readOnly: !$this->isGranted($this->config['change_role'], $isDeveloper),
+            readOnly: !$this->isGranted($this->config['change_role'], $isLocalDevelopment),
             hidePayloads: $this->config['hide_payloads'],
         );
         $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
-        [$basePath, $path] = self::split($request);
+        [$basePath, $path] = self::splitUrl($request);
         [$status, $headers, $body] = $dashboard->handle(
             $request->getMethod(),
             $path,
@@ -103,13 +106,20 @@ final class DashboardController
         return new Response($body, $status, $headers);
     }
 
-    private function isGranted(?string $role, bool $isDeveloper): bool
+    private function isGranted(?string $role, bool $isLocalDevelopment): bool
     {
-        return $role === null ? $isDeveloper : (bool) $this->authorization?->isGranted($role);
+        return $role === null ? $isLocalDevelopment : (bool) $this->authorization?->isGranted($role);
     }
 
-    /** @return array{string, string} the route's prefix, and the rest of the URL. Neither is decoded. */
-    private static function split(Request $request): array
+    /**
+     * Splits the URL after the route's prefix: "/admin/jobs/api/x?y" may become ["/admin/jobs", "/api/x?y"].
+     *
+     * The dashboard needs both parts still encoded, but Symfony has decoded the route's parameter `path`. Segments are
+     * therefore taken from the end of the URL until they decode to that parameter.
+     *
+     * @return array{string, string}
+     */
+    private static function splitUrl(Request $request): array
     {
         $segments = explode('/', $request->getPathInfo());
         $rest = $request->attributes->getString('path');

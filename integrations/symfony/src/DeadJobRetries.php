@@ -12,8 +12,10 @@ use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 use Symfony\Component\Console\Style\SymfonyStyle;
 
 /**
- * Requeues dead jobs for messenger:failed:retry, and makes that command fail if one was skipped. An exception would
- * keep it from retrying the other messages.
+ * Returns dead (permanently failed) jobs to their queues for messenger:failed:retry.
+ *
+ * Jobs that cannot be retried are collected and reported when the command ends. Throwing at once would keep it from
+ * retrying the other messages.
  *
  * @internal
  */
@@ -27,8 +29,9 @@ final class DeadJobRetries
     public function retry(Transport $transport, string $id): void
     {
         try {
+            $wasRequeued = $transport->requeue($id);
             $this->logger->warning(
-                $transport->requeue($id)
+                $wasRequeued
                     ? 'Message {id} is back in the queue "{queue}", where a worker will handle it.'
                     : 'Message {id} of the queue "{queue}" has been retried or deleted already.',
                 ['id' => $id, 'queue' => $transport->queue],
@@ -44,6 +47,7 @@ final class DeadJobRetries
         $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $reason]);
     }
 
+    /** Prints the skipped jobs at the end of messenger:failed:retry, and makes the command fail if there are any. */
     public function __invoke(ConsoleTerminateEvent $event): void
     {
         $skipped = $this->skipped;

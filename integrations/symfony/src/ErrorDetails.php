@@ -13,8 +13,10 @@ use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 
 /**
- * Replaces Messenger's AddErrorDetailsStampListener, to mask revealed secrets in the error of a retried or failed
- * message. Any transport stores the stamp as it is, and a later listener could not remove it.
+ * Replaces Messenger's AddErrorDetailsStampListener, to keep secrets out of the stored error of a message.
+ *
+ * An exception may quote a sensitive argument, or a JobQueue\Secret that the handler has decrypted. Such values become
+ * "***". An additional listener could not do this, because it can add stamps but not remove the original one.
  *
  * @internal
  */
@@ -22,6 +24,7 @@ final class ErrorDetails implements EventSubscriberInterface
 {
     public static function getSubscribedEvents(mixed ...$arguments): array
     {
+        // This is the priority of the replaced listener, which runs before the message is sent for a retry.
         return [WorkerMessageFailedEvent::class => ['onMessageFailed', 200]];
     }
 
@@ -37,6 +40,7 @@ final class ErrorDetails implements EventSubscriberInterface
         }
     }
 
+    /** Returns a copy of the stamp without the job's secrets, or the same stamp if it contains none. */
     private static function mask(ErrorDetailsStamp $stamp, Job $job): ErrorDetailsStamp
     {
         $text = serialize($stamp);
@@ -52,13 +56,18 @@ final class ErrorDetails implements EventSubscriberInterface
         );
     }
 
-    /** The copy's stack trace has no arguments. Its text form has no setter, and is that of this call. */
+    /**
+     * Copies the exception and its previous ones, with masked messages and without the arguments in stack traces.
+     *
+     * The copy is built from a new exception, because getTraceAsString() may contain secrets and has no setter. That
+     * method therefore returns the trace of this call.
+     */
     private static function maskException(?FlattenException $original, Job $job): ?FlattenException
     {
         if (!$original) {
             return null;
         }
-        // setTrace() adds the first frame again.
+        // The first frame is left out, because setTrace() rebuilds it from the file and line.
         $frames = array_map(
             static fn($frame) => ['args' => []] + (array) $frame,
             array_slice($original->getTrace(), 1),

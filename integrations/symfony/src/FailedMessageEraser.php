@@ -44,6 +44,8 @@ final class FailedMessageEraser
     }
 
     /**
+     * Deletes the failed messages that match $filter, or that are copies of erased jobs. $dryRun only counts them.
+     *
      * @param array<string, string> $filter named arguments of Queue::jobs()
      * @param array<true> $erased its keys are the ids of the jobs that the library has erased
      * @return array{int, string} the number of deleted messages, and a description of what remains, or ""
@@ -69,26 +71,29 @@ final class FailedMessageEraser
             }
         }
         if (!$dryRun && $kept === 0) {
+            // No failed message remains outside the store, so the record of noteFailure() is removed.
             QueueInternals::noteExternalRecords($this->transport->store, self::FRAMEWORK, null);
         }
 
-        $others = implode(', ', $this->otherStores($filter, $erased));
+        $others = implode(', ', $this->optionsForOtherStores($filter, $erased));
 
         return [$count, $others ? "other stores may have matching jobs, so repeat this with: $others" : ''];
     }
 
     /**
+     * Finds the application's other stores in which the user has to repeat the erasure.
+     *
      * @param array<string, string> $filter
      * @param array<true> $erased
-     * @return list<string> an option that selects each other store that has matching jobs or cannot be read
+     * @return list<string> "--transport=NAME" for each store that has matching jobs or cannot be read
      */
-    private function otherStores(array $filter, array $erased): array
+    private function optionsForOtherStores(array $filter, array $erased): array
     {
         $options = [];
         foreach (array_diff_key($this->transports->namesByLocation(), [$this->transport->location => true]) as $name) {
             try {
                 $job = $this->transports->get($name)->store->jobs(...$filter + ['state' => 'any'])[0] ?? null;
-                // Two DSNs can still lead to the same store.
+                // A job that this erasure covers shows that the "other" store is the same one under a different DSN.
                 if ($job && !isset($erased[$job->id])) {
                     $options[] = "--transport=$name";
                 }
@@ -101,14 +106,15 @@ final class FailedMessageEraser
     }
 
     /**
-     * Pushes the message to an empty store in memory, so that the library compares it like any job.
+     * Returns whether the message matches the filter. Only the library can evaluate a filter, so the message is briefly
+     * pushed to $scratch, an empty store in memory.
      *
      * @param array<string, string> $filter
      */
     private function matches(Envelope $envelope, array $filter, Queue $scratch): bool
     {
         $origin = $envelope->last(SentToFailureTransportStamp::class)?->getOriginalReceiverName() ?? '';
-        /** @var array{string, mixed} $item with further named options */
+        /** @var array{string, mixed} $item the arguments of a push: name, payload and named options */
         $item = ($this->transports->find($origin) ?? $this->transport)->describeChild($envelope);
         $id = $scratch->push(...$item);
         $matches = $scratch->jobs(...$filter) !== [];

@@ -23,8 +23,10 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * jobqueue keeps a permanently failed message in its original queue, as a "dead" job. This class therefore stores no
  * copy, and lists the dead jobs of the transports that it serves.
  *
- * Messages from other kinds of transport have no dead job, so they wait in this transport's own queue. So do all failed
- * messages if this transport has the setting failure_transport itself.
+ * It also has an ordinary queue, $own, which receives a copy of a failed message in two cases:
+ *
+ * - The message comes from a transport that is not jobqueue's, so it has no dead job.
+ * - This transport has the setting failure_transport itself, which shows that workers are meant to consume it.
  *
  * @internal
  */
@@ -41,8 +43,10 @@ final class FailureView implements
     private array $visited = [];
 
     /**
-     * @var array<string, array<string, string>> For each transport, the ids of the dead jobs that are still to be
-     *     listed, oldest first. messenger:failed:retry starts a new listing for each message.
+     * A cache of the ids of each transport's dead jobs, oldest first. messenger:failed:retry starts a new listing for
+     * each message, which would otherwise read all dead jobs each time.
+     *
+     * @var array<string, array<string, string>>
      */
     private array $deadIds = [];
 
@@ -52,11 +56,13 @@ final class FailureView implements
      */
     public function __construct(private readonly Transport $own, private readonly \Closure $sources) {}
 
+    /** Stores a copy of a failed message, unless its job is dead already or is about to become dead. */
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
         if ($stamp?->dead) {
-            // This is the choice "skip" of messenger:failed:retry, which goes on to reject the message.
+            // The user has chosen "skip" in messenger:failed:retry. That command sends the message again and then
+            // rejects the original, which must not delete the dead job.
             $this->visit($stamp);
         }
 
@@ -71,16 +77,18 @@ final class FailureView implements
         return $this->own->get();
     }
 
-    /** @internal Leaves the job as it is, and omits it from this process's later listings. */
+    /** @internal Omits the job from this process's later listings, and makes ack() and reject() leave it as it is. */
     public function visit(JobStamp $stamp): void
     {
-        $stamp->settled = $this->visited[$stamp->id] = true;
+        $this->visited[$stamp->id] = true;
+        $stamp->settled = true;
     }
 
     public function ack(Envelope $envelope, mixed ...$arguments): void
     {
         $stamp = Transport::stampOf($envelope);
         $stamp->transport->ack($envelope);
+        // A message that has failed again is kept, and must not be offered for another retry by the same command.
         if ($stamp->failure) {
             $this->visit($stamp);
         }
@@ -131,23 +139,29 @@ final class FailureView implements
         $this->own->setup();
     }
 
-    /** @return \Generator<string, array{Transport, JobInfo}> keyed by transport name */
+    /**
+     * Yields the unvisited dead jobs. It rereads a transport's ids only if the caller gets past the cached ones.
+     *
+     * @return \Generator<string, array{Transport, JobInfo}> keyed by transport name
+     */
     private function deadJobs(): \Generator
     {
         foreach (($this->sources)() as $name => $source) {
             $known = $this->deadIds[$name] ?? [];
-            yield from $this->load($name, $source, $known);
+            yield from $this->loadUnvisited($name, $source, $known);
             // Jobs may have died since the ids were read.
             $this->deadIds[$name] = self::readDeadIds($source);
-            yield from $this->load($name, $source, array_diff_key($this->deadIds[$name], $known));
+            yield from $this->loadUnvisited($name, $source, array_diff_key($this->deadIds[$name], $known));
         }
     }
 
     /**
+     * Yields those of the jobs that are still dead and unvisited, and removes the others from $deadIds.
+     *
      * @param array<string> $ids
      * @return \Generator<string, array{Transport, JobInfo}>
      */
-    private function load(string $name, Transport $source, array $ids): \Generator
+    private function loadUnvisited(string $name, Transport $source, array $ids): \Generator
     {
         foreach ($ids as $id) {
             $info = isset($this->visited[$id]) ? null : $source->info($id);
@@ -160,7 +174,8 @@ final class FailureView implements
     }
 
     /**
-     * The store lists the latest failure first. Retrying in that order would reverse an ordered group.
+     * Returns the ids of the dead jobs in the order in which they were sent. The store lists the latest failure first,
+     * and retrying in that order would reverse messages that have to run in sequence.
      *
      * @return array<string, string> each id is its own key
      */
@@ -170,7 +185,8 @@ final class FailureView implements
         foreach ($source->jobs(State::Dead) as $info) {
             $jobs[] = ['id' => $info->id, 'sent' => $info->enqueuedAt->format('Uv')];
         }
-        $jobs = array_reverse($jobs); // for those that were sent in the same millisecond
+        // The sort is stable, so among jobs that were sent in the same millisecond, the earliest failure comes first.
+        $jobs = array_reverse($jobs);
         usort($jobs, static fn(array $a, array $b) => $a['sent'] <=> $b['sent']);
 
         return array_column($jobs, 'id', 'id');
@@ -180,6 +196,7 @@ final class FailureView implements
     private static function envelopeOf(string $name, Transport $source, JobInfo $info): Envelope
     {
         $envelope = $source->inspect($info)->with(new SentToFailureTransportStamp($name));
+        // Messenger adds a numbered RedeliveryStamp for each retry, and one with the count 0 for the final failure.
         foreach (array_slice($info->history, 0, -1) as $i => $attempt) {
             $envelope = $envelope->with(new RedeliveryStamp($i + 1, $attempt['ended']));
         }
@@ -191,7 +208,10 @@ final class FailureView implements
         );
     }
 
-    /** The store has the stack trace in the format of Throwable::getTraceAsString(). */
+    /**
+     * Rebuilds the job's last exception from the text in the store. Its location is "file:line", and its trace is that
+     * of Throwable::getTraceAsString(). A stored error has no code, so Transport keeps that in the job's progress note.
+     */
     private static function errorOf(JobInfo $info): FlattenException
     {
         preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);

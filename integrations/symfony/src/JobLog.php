@@ -18,12 +18,13 @@ use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
  */
 final class JobLog
 {
-    /** @var \WeakReference<JobStamp>|null */
+    /** @var \WeakReference<JobStamp>|null that of the current message; weak, so that it ends with the envelope */
     private ?\WeakReference $stamp = null;
 
     /**
      * @param array<object> $others the loggers of the other channels
-     * @param bool $isDefaultListed whether `job_log_channels` also names the default channel
+     * @param bool $isDefaultListed whether `job_log_channels` also names the default channel. Its records are then
+     *     copied even if Monolog forwards them to nested handlers that might redact them.
      */
     public function __construct(object $default, array $others = [], bool $isDefaultListed = false)
     {

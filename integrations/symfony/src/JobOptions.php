@@ -14,8 +14,11 @@ use Symfony\Component\Messenger\Stamp\StampInterface;
  * The options of a message's job, as an attribute of the message's class or as a stamp. Other kinds of transport ignore
  * it.
  *
- * In the attribute, "{name}" in a string stands for that property of the message: #[JobOptions(group:
- * 'shop:{shopId}')]. Each option of a stamp overrides that of earlier stamps and of the attribute. Tags add up.
+ * In the attribute, "{name}" in a string stands for that property of the message:
+ *
+ *     #[JobOptions(group: 'shop:{shopId}')]
+ *
+ * Each option of a stamp overrides that of earlier stamps and of the attribute. Tags add up.
  */
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class JobOptions implements StampInterface
@@ -64,18 +67,23 @@ final class JobOptions implements StampInterface
         $options = new self();
         self::$attributes[$message::class] ??= self::attributesOf($message);
         foreach (self::$attributes[$message::class] as $class => $attribute) {
-            $options = $options->with($attribute, static fn(string $text) => self::fillIn($text, $message, $class));
+            $options = $options->mergedWith(
+                $attribute,
+                static fn(string $text) => self::fillIn($text, $message, $class),
+            );
         }
         foreach ($envelope->all(self::class) as $stamp) {
-            $options = $options->with($stamp, strval(...));
+            $options = $options->mergedWith($stamp, strval(...)); // A stamp has no placeholders.
         }
 
         return $options;
     }
 
     /**
-     * @internal Returns the job's unique key. It includes the class, so that an invoice and an order with the same
-     *     number do not collide.
+     * Returns the job's unique key, or null if the message is neither unique nor debounced. The key includes the class,
+     * so that an invoice and an order with the same number do not collide.
+     *
+     * @internal
      */
     public function key(string $class): ?string
     {
@@ -100,12 +108,18 @@ final class JobOptions implements StampInterface
         return $attributes;
     }
 
-    /** @param \Closure(string): string $expand */
-    private function with(self $other, \Closure $expand): self
+    /**
+     * Returns these options, overridden by those that $other sets, and with the tags of both.
+     *
+     * @param \Closure(string): string $expand fills in the placeholders in a string of $other
+     */
+    private function mergedWith(self $other, \Closure $expand): self
     {
         $tags = $this->tags;
         foreach ($other->tags as $template) {
             $tag = $expand($template);
+            // A tag with data from the message is repaired, and dropped if it is empty. A literal tag is left for the
+            // push to validate, because the programmer can correct it.
             $hasPlaceholders = $tag !== $template;
             if ($hasPlaceholders) {
                 $tag = self::storableTag($tag);
@@ -125,7 +139,10 @@ final class JobOptions implements StampInterface
         );
     }
 
-    /** A dispatch must not fail because of what a customer has typed. */
+    /**
+     * Returns a valid tag: UTF-8 of at most MAX_TAG_BYTES, without control characters or commas. A dispatch must not
+     * fail because a property contains unusual user input.
+     */
     private static function storableTag(string $tag): string
     {
         $tag = (string) preg_replace('/[\p{Cc},]/u', ' ', mb_scrub($tag, 'UTF-8'));

@@ -39,6 +39,8 @@ use function Symfony\Component\DependencyInjection\Loader\Configurator\tagged_lo
 /**
  * Registers the `jobqueue:` Messenger transport, the jobqueue and jobqueue:work commands, and the dashboard's
  * controller.
+ *
+ * CompilerPass adds the middleware to the buses, and appends the constructor arguments that depend on other bundles.
  */
 final class JobQueueSymfonyBundle extends AbstractBundle
 {
@@ -51,6 +53,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
 
     public function build(ContainerBuilder $container, mixed ...$arguments): void
     {
+        // The priority makes this pass run before those of Messenger and Doctrine.
         $container->addCompilerPass(new CompilerPass(), priority: 100);
         $container->addCompilerPass(new SerializerPass(), PassConfig::TYPE_BEFORE_REMOVING);
     }
@@ -75,11 +78,15 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             static fn(string $name) => service("monolog.logger.$name"),
             array_diff($config['job_log_channels'], ['app']),
         );
-        $container
-            ->services()
+
+        $services = $container->services();
+        $services
             ->set('jobqueue.store_connections', StoreConnections::class)
             ->args([service('jobqueue.connections')])
-            ->set('jobqueue.abort_middleware', AbortMiddleware::class)
+            ->set('jobqueue.abort_middleware', AbortMiddleware::class);
+
+        // Steps: parts of a handler whose results are stored, so that a retry does not repeat them.
+        $services
             ->set(Steps::class)
             ->args([
                 service('jobqueue.step_middleware'),
@@ -114,7 +121,10 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.child_middleware', ChildMiddleware::class)
             ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
-            ->args([service('jobqueue.step_middleware')])
+            ->args([service('jobqueue.step_middleware')]);
+
+        // The helper for the application's tests.
+        $services
             ->set(MessageRunner::class)
             ->public()
             ->args([
@@ -122,13 +132,18 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('messenger.routable_message_bus'),
                 service('event_dispatcher'),
                 service('jobqueue.fallback')->nullOnInvalid(),
-            ])
+            ]);
+
+        // Concurrency and rate limits.
+        $services
             ->set('jobqueue.limits', Limits::class)
             ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
-            ->tag('kernel.event_listener', ['event' => WorkerStartedEvent::class, 'method' => 'onWorkerStarted'])
-            // By default, the application's logger drops everything below an error in production.
+            ->tag('kernel.event_listener', ['event' => WorkerStartedEvent::class, 'method' => 'onWorkerStarted']);
+
+        // The dashboard. It has its own logger, because by default the application's drops notices in production.
+        $services
             ->set('jobqueue.audit_log', Logger::class)
             ->args([LogLevel::NOTICE])
             ->set('jobqueue.dashboard_controller', DashboardController::class)
@@ -141,7 +156,10 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('security.authorization_checker')->nullOnInvalid(),
                 service('security.token_storage')->nullOnInvalid(),
                 service('security.csrf.token_manager')->nullOnInvalid(),
-            ])
+            ]);
+
+        // The transports, and the middleware and listeners that run around each message.
+        $services
             ->set('jobqueue.transport_factory', TransportFactory::class)
             ->args([
                 service('logger'),
@@ -167,7 +185,10 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
             ->args([service('messenger.receiver_locator')])
-            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand'])
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand']);
+
+        // The console commands.
+        $services
             ->set('jobqueue.console_command', ConsoleCommand::class)
             ->args([service('jobqueue.transports')])
             ->tag('console.command')
@@ -197,6 +218,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('console.command')
             ->tag('monolog.logger', ['channel' => 'messenger']);
 
+        // In development, files replace the transports if the PHP extension is not loaded.
         if ($isDevelopment) {
             $container
                 ->services()
@@ -211,6 +233,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 ->set('jobqueue.fallback_consumer', Consumer::class)
                 ->args([service('event_dispatcher')]);
         }
+        // These services need Doctrine DBAL.
         if (interface_exists(Middleware::class)) {
             $container
                 ->services()

@@ -14,22 +14,29 @@ use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
  *
  * The internal properties are the state of one delivery, which the bundle's transport, middleware and listeners share.
  * Those about steps and undos (the functions that reverse steps) concern handlers that use the service Steps.
+ *
+ * A dead job has failed permanently, and is kept in the store so that it can be inspected and retried.
  */
 final class JobStamp implements NonSendableStampInterface
 {
     /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */
     public bool $settled = false;
 
-    /** @internal the error with which a rejected message becomes a dead job instead of being deleted */
+    /** @internal if set, ack() and reject() keep the message as a dead job with this error, instead of deleting it */
     public ?\Throwable $failure = null;
 
-    /** @internal the error of the attempt, if it failed */
+    /** @internal the error of this attempt, whether or not a retry follows; null if it has not failed */
     public ?\Throwable $error = null;
 
-    /** @internal the error of the attempt, while Messenger's retry listener runs */
+    /**
+     * @internal equals $error only while Messenger's retry listener runs. It tells Transport::send() to retry this job
+     *     instead of creating a new one.
+     */
     public ?\Throwable $retrying = null;
 
-    /** @internal the error with which the message fails instead of being handled. See AbortMiddleware. */
+    /**
+     * @internal the timeout or crash of an earlier attempt, which AbortMiddleware throws instead of calling handlers
+     */
     public ?\Throwable $abort = null;
 
     /** @internal the handler that is running */
@@ -47,7 +54,7 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the name of the handler that has used a step in this run */
     public ?string $stepHandler = null;
 
-    /** @internal whether that handler has reached a step with an undo since its last commit() */
+    /** @internal whether that handler has reached a step with an undo since it last called Steps::commit() */
     public bool $hasUndos = false;
 
     /** @internal what Steps::fail() has thrown */
@@ -56,10 +63,10 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal whether this run has finished the undos of a cancelled job, which the store does not show yet */
     public bool $endsCancelled = false;
 
-    /** @internal whether the job belongs to jobqueue:work, which takes $result as the return value of its handler */
+    /** @internal whether a process pool of jobqueue:work has delivered the job, and so will store $result itself */
     public bool $inPool = false;
 
-    /** @internal what the handler of a child message has returned */
+    /** @internal what the handler has returned, if another message waits for that in Steps::call() */
     public mixed $result = null;
 
     /**

@@ -21,6 +21,8 @@ use Symfony\Component\Messenger\Event\WorkerStartedEvent;
 final class Limits
 {
     private const COMMANDS = ['jobqueue:work', 'messenger:consume'];
+
+    /** Saved with each limit, so that removeUnlisted() can tell it from the limits that an operator has set. */
     private const NOTE = "from Symfony's configuration";
 
     private bool $runsConsumeCommand = false;
@@ -37,6 +39,7 @@ final class Limits
         private readonly LoggerInterface $logger,
     ) {}
 
+    /** Saves the limits before a worker command runs. */
     public function __invoke(ConsoleCommandEvent $event): void
     {
         $command = $event->getCommand()?->getName();
@@ -52,7 +55,7 @@ final class Limits
 
                 return;
             } catch (QueueException $e) {
-                // A pool waits for a store that is down, whereas messenger:consume ends.
+                // jobqueue:work waits for a store that is down, whereas messenger:consume ends.
                 if ($command !== 'jobqueue:work' || !$e->isRetryable()) {
                     throw $e;
                 }
@@ -62,7 +65,10 @@ final class Limits
         }
     }
 
-    /** jobqueue:work calls removeUnlisted() itself, because each of its child processes dispatches this event. */
+    /**
+     * Removes outdated limits when messenger:consume starts. jobqueue:work calls removeUnlisted() itself instead,
+     * because each of its child processes dispatches this event.
+     */
     public function onWorkerStarted(WorkerStartedEvent $event): void
     {
         if ($this->runsConsumeCommand) {

@@ -28,6 +28,9 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  * - `retrying`: send() returns the job to its queue instead of creating a new one.
  * - `failure`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
  *
+ * A stamp is `settled` once the job's outcome is stored. A step is a part of a handler whose result is stored with the
+ * job (see Steps).
+ *
  * @internal
  */
 final class OutcomeListener implements EventSubscriberInterface
@@ -49,12 +52,16 @@ final class OutcomeListener implements EventSubscriberInterface
         ];
     }
 
+    /**
+     * Deals with the two kinds of message that are not handled now: a dead job that messenger:failed:retry has
+     * selected, and a message that another listener has skipped. Both return to their queue.
+     */
     public function onReceived(WorkerMessageReceivedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($stamp?->dead) {
-            // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the
-            // dashboard.
+            // Requeuing is atomic. If this process handled the message itself, a simultaneous retry from the dashboard
+            // could run it a second time.
             if ($event->shouldHandle()) {
                 $this->retries->retry($stamp->transport, $stamp->id);
             }
@@ -66,13 +73,15 @@ final class OutcomeListener implements EventSubscriberInterface
     }
 
     /**
-     * Runs before the application's listeners, so that one that throws or crashes does not make the message run again.
+     * Acknowledges the message before the application's listeners run, so that one that throws or crashes does not make
+     * the message run again.
      */
     public function acknowledge(AbstractWorkerMessageEvent $event): void
     {
         $event->getEnvelope()->last(JobStamp::class)?->transport->ack($event->getEnvelope());
     }
 
+    /** Notes the error on the stamp, and saves which handlers have succeeded, before Messenger decides on a retry. */
     public function beforeRetry(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
@@ -80,14 +89,16 @@ final class OutcomeListener implements EventSubscriberInterface
             return;
         }
         $stamp->error = $stamp->retrying = $event->getThrowable();
+        // A finished step resets the job's count of failures, so Messenger's retry count must start again too.
         if ($stamp->stepHandler !== null && $stamp->job?->failures === 0) {
             $event->addStamps(new RedeliveryStamp(0)); // Storing a step has renewed the retries.
         }
         try {
-            // The next attempt has to know which handlers to skip, also if the job becomes dead and is retried
-            // later. See Transport::receive().
+            // The job's progress note lists the handlers that the next attempt skips (see Transport::receive()). It is
+            // also needed if the job becomes dead and is retried later.
             $note = Transport::noteOf($event->getEnvelope());
-            $wasDeliveredBefore = $stamp->job?->fence > 1; // and may have an outdated note
+            // `fence` counts deliveries. A note from an earlier one must be replaced, even by an empty note.
+            $wasDeliveredBefore = $stamp->job?->fence > 1;
             if ($note !== '' || $wasDeliveredBefore) {
                 $stamp->job?->progress(0, $note);
             }
@@ -109,6 +120,7 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
+    /** Decides what remains of a message that is not retried: a dead job, a copy in the failure transport, or both. */
     public function onFailed(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
@@ -122,7 +134,8 @@ final class OutcomeListener implements EventSubscriberInterface
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
         } else {
-            $this->prepareErasure($event, $stamp);
+            $this->makeCopyErasable($event, $stamp);
+            // The copy lacks the job's steps, for example. The job then stays too, and the copy refers to it.
             if ($stamp->transport->mustKeep($stamp)) {
                 $stamp->failure = $event->getThrowable();
                 $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
@@ -134,10 +147,11 @@ final class OutcomeListener implements EventSubscriberInterface
      * Lets `jobqueue forget` find the copy in the failure transport (see FailedMessageEraser). An error is only logged,
      * because the copy must be sent even if the store is down.
      */
-    private function prepareErasure(WorkerMessageFailedEvent $event, JobStamp $stamp): void
+    private function makeCopyErasable(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
+        // A job that another job has started inherits tags, which its envelope lacks. The copy needs them to be found.
         if ($stamp->job?->flowId !== null) {
-            $event->addStamps(new JobOptions(tags: $stamp->job->tags)); // Only the job has the inherited ones.
+            $event->addStamps(new JobOptions(tags: $stamp->job->tags));
         }
         try {
             (new FailedMessageEraser($this->transports, $stamp->transport))->noteFailure();

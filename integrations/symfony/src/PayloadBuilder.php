@@ -19,7 +19,7 @@ use Symfony\Component\Mime\Email;
 /**
  * Builds the payload that the store has for a message:
  *
- *     $arguments       the named arguments, which operators see and select by
+ *     $arguments       a readable copy of the message's simple properties, for the dashboard and filters such as --arg
  *     body, headers    the output of the transport's serializer
  *
  * @internal
@@ -41,7 +41,7 @@ final class PayloadBuilder
         $encoded = $this->serializer->encode($envelope);
         $message = $envelope->getMessage();
         $arguments = match (true) {
-            // The application's own serializer may encrypt the message.
+            // The application's own serializer may encrypt the message, so no property is copied in plain text.
             $this->format !== PhpSerializer::class && $this->format !== Serializer::class => [],
             $message::class === SendEmailMessage::class => self::recipientsOf($message),
             $this->format === PhpSerializer::class => Arguments::of($message),
@@ -55,7 +55,12 @@ final class PayloadBuilder
         ];
     }
 
-    /** @return array{sensitive?: list<string>} the push option that hides the serialized message, if necessary */
+    /**
+     * Returns the push option that hides the serialized message from operators, if the message or a stored stamp has a
+     * #[\SensitiveParameter]. Otherwise it returns no option.
+     *
+     * @return array{sensitive?: list<string>}
+     */
     public static function options(Envelope $envelope): array
     {
         $stored = [$envelope->getMessage()];
@@ -69,7 +74,8 @@ final class PayloadBuilder
     }
 
     /**
-     * Reads the body instead of the message, because normalizers may have omitted or encrypted properties.
+     * Returns the arguments of a message that is serialized as JSON. They come from the body, because normalizers may
+     * have omitted or encrypted properties.
      *
      * @return array<mixed>
      */
@@ -77,6 +83,7 @@ final class PayloadBuilder
     {
         $arguments = Arguments::of((array) json_decode($body, true));
 
+        // The JSON does not show which properties are sensitive. Arguments::of() omits those when it reads the object.
         return Arguments::containsSensitive($message)
             ? array_intersect_key($arguments, Arguments::of($message, asSerialized: false))
             : $arguments;

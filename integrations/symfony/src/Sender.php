@@ -25,7 +25,7 @@ use Symfony\Component\Messenger\Exception\TransportException;
  */
 final class Sender
 {
-    /** Static, because transports share a memory store. */
+    /** Static, because labels must be unique among all transports that share a store in memory. */
     private static int $lastLabel = 0;
 
     /** @var array<int, Queue> the store's views, by the object id of their connection */
@@ -50,11 +50,11 @@ final class Sender
     ) {}
 
     /**
-     * Returns the job's id.
+     * Pushes a job now or after the commit, and returns its id.
      *
      * @param array<string, mixed> $options arguments of Queue::push()
-     * @param bool $independent ignore open transactions. The copy of a received message must not roll back, because the
-     *     original is deleted.
+     * @param bool $independent whether to push at once, outside any transaction. The copy of a failed message must not
+     *     roll back, because its original is deleted.
      */
     public function push(string $name, mixed $payload, array $options, bool $independent): string
     {
@@ -66,7 +66,8 @@ final class Sender
             return $this->pushTo($queue ?? $this->store, $name, $payload, $options);
         }
 
-        // The caller needs the id before the push. Without an open transaction, the callback runs at once.
+        // The push may happen after this method has returned, so the id is chosen here. Without an open transaction,
+        // the callback runs at once, and replaces it by the id that the push returns.
         $id = bin2hex(random_bytes(16));
         $this->connections->afterCommit(function () use ($name, $payload, $options, &$id): void {
             try {
@@ -103,12 +104,13 @@ final class Sender
         if (!$db || !StoreConnections::inTransaction($db)) {
             return null;
         }
-        $view =
+        $relation =
             ($db->getDatabasePlatform() instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '') . 'jobqueue_jobs';
+        // A blocked job is due, but has to wait, for example for a concurrency limit.
         /** @var list<array{int|numeric-string}> $rows */
         $rows = StoreConnections::query(
             $db,
-            "SELECT COUNT(*) FROM $view WHERE queue = ? AND state IN ('ready', 'blocked')",
+            "SELECT COUNT(*) FROM $relation WHERE queue = ? AND state IN ('ready', 'blocked')",
             [$queue],
         );
 
@@ -134,7 +136,8 @@ final class Sender
     }
 
     /**
-     * Waiting for the commit instead would hide the message from a test that runs inside a transaction.
+     * Calls $write at once, and reverts its changes to the store in memory if Doctrine rolls back. Waiting for the
+     * commit instead would hide the message from a test that runs inside a transaction.
      *
      * @template T
      * @param \Closure(): T $write

@@ -11,8 +11,8 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 
 /**
- * Tags the failures that Sentry's bundle reports, and reports failed steps, which it does not see. Registered only if
- * Sentry is installed.
+ * Adds the job's name and tags to the failures that Sentry's bundle reports. It also reports exceptions inside
+ * Steps::step(), which are retried without an event that the bundle could see. Registered only if Sentry is installed.
  *
  * @internal
  */
@@ -23,7 +23,7 @@ final class SentryReporter implements EventSubscriberInterface
 
     public static function getSubscribedEvents(mixed ...$arguments): array
     {
-        // Sentry's bundle listens at 50.
+        // Sentry's bundle reports the failure at priority 50, between these two listeners.
         return [WorkerMessageFailedEvent::class => [['addTags', 99], ['removeTags', -99]]];
     }
 

@@ -25,7 +25,8 @@ final class SerializerPass implements CompilerPassInterface
     public function process(ContainerBuilder $container, mixed ...$arguments): void
     {
         $classes = [];
-        // A decorated transport has lost its id and tags, but not the arguments of createTransport().
+        // Transports are recognized by the arguments of their factory, createTransport($dsn, $options, $serializer),
+        // because one that the application decorates has lost its id and tags.
         foreach ($container->getDefinitions() as $definition) {
             [, $options, $serializer] = $definition->getArguments() + [null, null, null];
             $name = is_array($options) ? $options['transport_name'] ?? null : null;
@@ -40,6 +41,7 @@ final class SerializerPass implements CompilerPassInterface
         }
     }
 
+    /** Returns the class inside a SigningSerializer, or null if $serializer is not one or the class is unknown. */
     private static function signedClassOf(ContainerBuilder $container, mixed $serializer): ?string
     {
         $outer = self::resolve($container, $serializer);
@@ -47,7 +49,7 @@ final class SerializerPass implements CompilerPassInterface
             return null;
         }
         $inner = self::resolve($container, $outer->getArgument(0));
-        // This factory returns the service in its list. The default serializer is defined with it.
+        // Symfony defines the default serializer as current([$service]), which acts as an alias of $service.
         while ($inner?->getFactory() === 'current') {
             $inner = self::resolve($container, current((array) $inner->getArgument(0)));
         }

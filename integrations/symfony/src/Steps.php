@@ -35,17 +35,23 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
  * A step is a named part of a handler whose outcome is stored. Every run calls the handler from the top, and a step
  * that has finished returns its stored outcome. A step that has to wait suspends the message, which frees the worker.
  *
+ * A signal is a named value that other code sends to a message. A child is a message whose result a handler waits for.
+ * An undo is a function that reverses a step if the handler gives up or the message is cancelled.
+ *
  * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come
  * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
  *
- * Without a worker, as on sync://, nothing waits: functions and children run in place, sleeps return and waits time
- * out. In the environments dev and test, the same applies to the workers of other transports.
+ * Without a worker, as on sync://, steps run "in place": nothing is stored, functions and children are called
+ * directly, sleeps return and waits time out. In the environments dev and test, the same applies to the workers of
+ * other transports.
  */
 final class Steps
 {
     /**
      * @internal
-     * @param \WeakMap<object, \stdClass> $inPlaceJobs the results of job() for messages that have none
+     * @param StepMiddleware $current knows what is being handled: `envelope` is the worker's message from a jobqueue
+     *     transport, and `innermost` the one whose handler is running, which differs during a nested dispatch
+     * @param \WeakMap<object, \stdClass> $inPlaceJobs by message, what job() returns when steps run in place
      */
     public function __construct(
         private readonly StepMiddleware $current,
@@ -62,7 +68,7 @@ final class Steps
      * Returns the message's job. Its `id` is the same in every run. Do not call its release(), delete() or fail().
      *
      * @return Job in dev and test, a message that is handled in place gets an object with only a random `id`
-     * @throws LogicException in other environments, also without a worker
+     * @throws LogicException outside dev and test, if no worker has received the message from a jobqueue transport
      */
     public function job(): object
     {
@@ -97,15 +103,16 @@ final class Steps
         int|float|null $timeout = null,
         ?callable $undo = null,
     ): mixed {
-        $call = self::takingStep($function);
+        $call = self::withOptionalStepArgument($function);
         if ($this->runsInPlace()) {
             /** @var T */
-            return $this->inPlace()->step($name, $call, $undo ? self::takingStep($undo) : null);
+            return $this->inPlaceSteps()->step($name, $call, $undo ? self::withOptionalStepArgument($undo) : null);
         }
         $values = Transport::stampOf($this->envelope())->transport->stepValues();
         $unpack = static fn(mixed $result) => $values->unpack($name, $result);
-        $run = $this->wrapStep(static fn(Step $step) => $values->pack($call($step)), $tries, $backoff !== null);
-        $undo = $undo ? $this->wrapStep($this->prepareUndo($undo, $unpack), $tries, $backoff !== null) : null;
+        $run = $this->withRetryRules(static fn(Step $step) => $values->pack($call($step)), $tries, $backoff !== null);
+        $undo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack), $tries, $backoff !== null) : null;
+        // These apply after a timeout or crash, when the retry strategy cannot be asked.
         [$defaultTries, $defaultBackoff] = $this->retries->forInterruptions($this->envelope());
 
         /** @var T */
@@ -125,7 +132,7 @@ final class Steps
     public function commit(): void
     {
         if ($this->runsInPlace()) {
-            $this->inPlace()->commit();
+            $this->inPlaceSteps()->commit();
         } else {
             $this->job()->commit();
             Transport::stampOf($this->envelope())->hasUndos = false;
@@ -145,11 +152,13 @@ final class Steps
      */
     public function fail(string|\Throwable $reason): never
     {
-        $run = $this->runsInPlace() ? $this->inPlace() : Transport::stampOf($this->envelope());
+        $run = $this->runsInPlace() ? $this->inPlaceSteps() : Transport::stampOf($this->envelope());
 
-        throw ($run->failedWith ??= is_string($reason)
+        $run->failedWith ??= is_string($reason)
             ? new UnrecoverableMessageHandlingException($reason)
-            : new UnrecoverableMessageHandlingException($reason->getMessage(), (int) $reason->getCode(), $reason));
+            : new UnrecoverableMessageHandlingException($reason->getMessage(), (int) $reason->getCode(), $reason);
+
+        throw $run->failedWith;
     }
 
     /** Suspends the message until $seconds after it first reached this step. */
@@ -187,11 +196,13 @@ final class Steps
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
      * @param int|float|null $within seconds after which the child is cancelled and the call fails; null is no limit
-     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo as in step(), if the child succeeded or committed
+     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo as in step(), if the child has succeeded or has
+     *     called commit()
      * @throws ChildFailed unless it is caught, it fails the message without a retry
      */
     public function call(string $name, object $message, int|float|null $within = null, ?callable $undo = null): mixed
     {
+        // The undo gets the result of the only child, instead of the list that callAll() would give it.
         $undo = UndoStep::wrap($undo, static fn(array $results) => $results[0]);
 
         return $this->callAll($name, [$message], $within, $undo)[0];
@@ -215,17 +226,18 @@ final class Steps
         if ($this->runsInPlace()) {
             return $this->callInPlace($name, $messages, $undo);
         }
+        // The generator notes each child's transport, whose serializer is needed to read that child's result.
         $transports = [];
         $children = function () use ($name, $messages, &$transports): \Generator {
             foreach ($messages as $key => $message) {
-                [$transports[$key], $child] = $this->route($name, Envelope::wrap($message));
+                [$transports[$key], $child] = $this->routeChild($name, Envelope::wrap($message));
                 yield $key => $transports[$key]->describeChild($child);
             }
         };
         $unpack = static function (array $results) use ($name, &$transports): array {
-            return self::unpack($name, $results, $transports);
+            return self::unpackChildResults($name, $results, $transports);
         };
-        $undo = $undo ? $this->wrapStep($this->prepareUndo($undo, $unpack)) : null;
+        $undo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack)) : null;
         [$tries, $backoff] = $undo ? $this->retries->forInterruptions($this->envelope()) : [null, null];
         try {
             return $unpack($this->job()->callAll($name, $children(), $within, $undo, $tries, $backoff));
@@ -237,8 +249,8 @@ final class Steps
     }
 
     /**
-     * Sends a signal to a message, before or while its handler waits for it. In a transaction, it is sent when a
-     * message would be.
+     * Sends a signal to a message, before or while its handler waits for it. It follows the same rules for
+     * Doctrine's transactions as sending a message.
      *
      * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
      * @param string|null $key makes the signal idempotent: a repetition with the same key is ignored
@@ -250,6 +262,7 @@ final class Steps
     {
         $transports = array_filter(array_map($this->transports->find(...), $this->transports->names()));
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
+        // In development the message may have been handled in place, so that there is no job to signal.
         if ($this->isDevelopment && !($transports && is_string($id))) {
             return false;
         }
@@ -269,13 +282,13 @@ final class Steps
             }
         }
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
-        $result = self::sendToFirst(array_diff_key($now, $later), $send);
-        // With a key, false can also mean that the message is in another store.
+        $result = self::sendUntilAccepted(array_diff_key($now, $later), $send);
+        // A store that lacks the message throws NotFound, or returns false if the signal has a key.
         $mayBeElsewhere = $key === null ? $result instanceof \Exception : $result !== true;
         if ($later && $mayBeElsewhere) {
             $result = true; // Outside a transaction, the callback replaces this at once.
             $this->connections->afterCommit(static function () use ($later, $send, &$result): void {
-                $result = self::sendToFirst($later, $send);
+                $result = self::sendUntilAccepted($later, $send);
                 if (!is_bool($result)) {
                     throw $result;
                 }
@@ -286,11 +299,12 @@ final class Steps
     }
 
     /**
-     * Returns true once a store has returned true. Returns an error only if every store has thrown one.
+     * Calls $send for each transport until one accepts the signal, and returns whether one did. If all throw NotFound,
+     * or there is none, it returns an exception instead of throwing it, so that the caller can try other transports.
      *
      * @param array<Transport> $transports
      */
-    private static function sendToFirst(array $transports, \Closure $send): bool|\Exception
+    private static function sendUntilAccepted(array $transports, \Closure $send): bool|\Exception
     {
         foreach ($transports as $transport) {
             try {
@@ -307,14 +321,17 @@ final class Steps
     }
 
     /** Returns a closure that passes its Step on if $function has a required parameter. */
-    private static function takingStep(callable $function): \Closure
+    private static function withOptionalStepArgument(callable $function): \Closure
     {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
 
         return static fn(Step $step) => $takesStep ? $function($step) : $function();
     }
 
-    private function prepareUndo(callable $undo, \Closure $unpack): \Closure
+    /**
+     * Notes on the stamp that the handler has an undo. Returns $undo, wrapped to get the step's unserialized result.
+     */
+    private function declareUndo(callable $undo, \Closure $unpack): \Closure
     {
         Transport::stampOf($this->envelope())->hasUndos = true;
 
@@ -322,14 +339,15 @@ final class Steps
     }
 
     /** Applies Messenger's retry rules to a step's function or undo. See StepRetries::decide(). */
-    private function wrapStep(\Closure $function, ?int $tries = null, bool $hasBackoff = false): \Closure
+    private function withRetryRules(\Closure $function, ?int $tries = null, bool $hasBackoff = false): \Closure
     {
         return function (Step $step) use ($function, $tries, $hasBackoff): mixed {
             $this->current->step = $step->name;
             try {
                 return $function($step);
             } catch (\Throwable $e) {
-                // fail() is no failure of the step. StepMiddleware::guard() throws it again, so nothing is stored.
+                // After fail(), the step must not be retried. This null is never stored as its result, because
+                // StepMiddleware throws the exception of fail() again before that.
                 if (Transport::stampOf($this->envelope())->failedWith) {
                     return null;
                 }
@@ -341,8 +359,11 @@ final class Steps
         };
     }
 
-    /** A handler that is called without a bus keeps no undos, because nothing would run them. */
-    private function inPlace(): InPlaceSteps
+    /**
+     * Returns the object that runs the current message's steps in place, or throws again what fail() has thrown. A
+     * handler that is called without a bus gets a new object each time, because nothing would run its undos.
+     */
+    private function inPlaceSteps(): InPlaceSteps
     {
         $steps = $this->current->innermost ? ($this->current->inPlace ??= new InPlaceSteps()) : new InPlaceSteps();
 
@@ -379,18 +400,20 @@ final class Steps
     }
 
     /**
+     * Implements callAll() without a worker, by handling the children one after another in this process.
+     *
      * @template TKey of array-key
      * @param iterable<TKey, object> $messages
      * @return array<TKey, mixed>
      */
     private function callInPlace(string $name, iterable $messages, ?callable $undo): array
     {
-        $steps = $this->inPlace();
+        $steps = $this->inPlaceSteps();
         $results = $errors = [];
         foreach ($messages as $key => $message) {
             $child = Envelope::wrap($message)->withoutAll(DispatchAfterCurrentBusStamp::class);
-            // The bus handles a received message instead of sending it. Handlers can be limited to the transport of
-            // that name.
+            // A ReceivedStamp makes the bus handle the message instead of sending it. It names the child's usual
+            // transport, because a handler can be restricted to that one.
             $received = new ReceivedStamp($this->routesOf($child)[0] ?? 'sync');
             try {
                 $results[$key] = Transport::resultOf($this->dispatchChild($child->with($received)));
@@ -398,7 +421,7 @@ final class Steps
                 $errors[$key] = $e->getMessage();
             }
         }
-        $steps->finishCall($name, $results, $errors, $undo ? self::takingStep($undo) : null);
+        $steps->finishCall($name, $results, $errors, $undo ? self::withOptionalStepArgument($undo) : null);
 
         return $results;
     }
@@ -409,7 +432,7 @@ final class Steps
      * @param array<Transport> $transports those of the children, by key
      * @return array<TKey, mixed>
      */
-    private static function unpack(string $name, array $results, array $transports): array
+    private static function unpackChildResults(string $name, array $results, array $transports): array
     {
         foreach ($results as $key => $result) {
             $results[$key] = $transports[$key]->stepValues()->unpack($name, $result);
@@ -418,7 +441,7 @@ final class Steps
         return $results;
     }
 
-    /** Uses the parent's bus, unless the child names one. */
+    /** Dispatches the child on its parent's bus, unless it names another one. */
     private function dispatchChild(Envelope $child): Envelope
     {
         $bus = $child->last(BusNameStamp::class) ? null : $this->current->innermost?->last(BusNameStamp::class);
@@ -432,8 +455,12 @@ final class Steps
         return array_map(strval(...), array_keys(iterator_to_array($this->senders->getSenders($child))));
     }
 
-    /** @return array{Transport, Envelope} the child's transport, and the envelope to send */
-    private function route(string $name, Envelope $child): array
+    /**
+     * Prepares a child without sending it. Throws unless it is routed to the store that holds its parent.
+     *
+     * @return array{Transport, Envelope} the child's transport, and the envelope to send
+     */
+    private function routeChild(string $name, Envelope $child): array
     {
         $parent = $this->envelope();
         // The middleware adds the application's stamps, as for any dispatch. ChildMiddleware returns the envelope

@@ -34,11 +34,14 @@ use Symfony\Component\Messenger\Stamp\HandledStamp;
  */
 final class TransactionGuard implements MiddlewareInterface, EventSubscriberInterface
 {
+    /** Whether the running worker consumes a jobqueue transport. Otherwise this class does nothing. */
     private bool $active = false;
 
     /**
-     * @var list<array{AckStamp, Envelope, ?\Throwable}>|null what batch handlers have acknowledged; null unless a
-     *     handler is running
+     * The acknowledgements that holdAcks() has delayed: the worker's callback, the message, and its error if any. It is
+     * null while no handler runs, which also tells a worker's dispatch from a nested one.
+     *
+     * @var list<array{AckStamp, Envelope, ?\Throwable}>|null
      */
     private ?array $heldAcks = null;
 
@@ -80,15 +83,19 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         }
     }
 
-    /** Returns whether a transaction was rolled back. */
+    /** Rolls back what the listeners of $event have left open, and returns whether there was any transaction. */
     public function afterListeners(object $event): bool
     {
-        // After a message, a batch handler may still hold objects that it has not flushed.
+        // Between the messages of a busy worker, the entity managers are not cleared, because a batch handler may
+        // still hold entities that it has not flushed.
         return $this->active &&
             $this->rollBack(clear: !($event instanceof WorkerRunningEvent) || $event->isWorkerIdle());
     }
 
-    /** A rollback may discard the copy in the failure transport, so the message then stays as a dead job. */
+    /**
+     * Rolls back after Messenger has sent the message to the failure transport. That may discard the copy, so `failure`
+     * then makes the transport keep the original as a failed job.
+     */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
         $rolledBack = $this->afterListeners($event);
@@ -100,7 +107,8 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
-        if (!$this->active || $this->heldAcks !== null || !$envelope->last(ConsumedByWorkerStamp::class)) {
+        $isNestedDispatch = $this->heldAcks !== null;
+        if (!$this->active || $isNestedDispatch || !$envelope->last(ConsumedByWorkerStamp::class)) {
             return $stack->next()->handle($envelope, $stack);
         }
         $this->heldAcks = [];
@@ -116,23 +124,24 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         try {
             $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
         } catch (\Throwable $e) {
-            $rolledBack = array_filter($this->rollBack(clear: true)) !== [];
+            $rolledBack = self::leftOpen($this->rollBack(clear: true)) !== [];
             $this->releaseAcks(
                 $rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null,
             );
 
-            // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this
-            // attempt's.
+            // The rollback may have discarded the writes of handlers that succeeded. The original envelope lacks their
+            // HandledStamps, so the retry runs them again.
             throw $rolledBack && $e instanceof HandlerFailedException
                 ? new HandlerFailedException($envelope, $e->getWrappedExceptions())
                 : $e;
         }
 
-        $names = array_keys(array_filter($this->rollBack(clear: false)));
+        $names = self::leftOpen($this->rollBack(clear: false));
         $cause = $names ? new UncommittedTransaction(implode(', ', $names)) : null;
         $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
-        // A batch handler has reported the outcome of its messages already, so throwing would fail one of them twice.
-        if (!$this->releaseAcks($error) && $error) {
+        $hadAcks = $this->releaseAcks($error);
+        // The messages of a batch get the error through their acknowledgements. Throwing too would fail one twice.
+        if ($error && !$hadAcks) {
             throw $error;
         }
 
@@ -140,14 +149,17 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     }
 
     /**
-     * @param bool $clear whether the entity managers are cleared even if no explicit transaction was open
-     * @return array<string, bool> see Connections::rollBack()
+     * Rolls back the open transactions, and logs those that the application has left open.
+     *
+     * @param bool $clear whether the entity managers are cleared even if the application has left none open
+     * @return array<string, bool> by the name of each connection that was rolled back: true if the application began
+     *     the transaction, false if Doctrine did because auto-commit is off
      */
     private function rollBack(bool $clear): array
     {
         $ended = $this->connections->rollBack();
-        $this->connections->resetManagers($clear || array_filter($ended));
-        foreach (array_keys(array_filter($ended)) as $name) {
+        $this->connections->resetManagers($clear || self::leftOpen($ended));
+        foreach (self::leftOpen($ended) as $name) {
             $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', [
                 'connection' => $name,
             ]);
@@ -156,7 +168,19 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         return $ended;
     }
 
-    /** A batch handler acknowledges messages while it runs, possibly before it commits. */
+    /**
+     * @param array<string, bool> $ended the result of rollBack()
+     * @return list<string> the connections on which the application had begun the transaction
+     */
+    private static function leftOpen(array $ended): array
+    {
+        return array_keys(array_filter($ended));
+    }
+
+    /**
+     * Returns an envelope whose acknowledgements are delayed until releaseAcks(). A batch handler acknowledges messages
+     * while it runs, when it is not yet known whether its transaction commits.
+     */
     private function holdAcks(Envelope $envelope): Envelope
     {
         $stamp = $envelope->last(AckStamp::class);

@@ -50,7 +50,16 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * Unlike Messenger's own transports, it retries a message as the same job, and can keep one that has failed for good as
  * a "dead" job (see OutcomeListener). The stored message then lacks the stamps of its earlier attempts, so receive()
  * rebuilds them from the job's counters, its last error and its progress note, a short text stored with the job.
- * To "settle" a job is to store the outcome of its delivery.
+ *
+ * Other terms:
+ *
+ * - To settle a job is to store the outcome of its delivery.
+ * - A lease is a worker's reservation of a job, which expires unless it is renewed.
+ * - An abort is an attempt whose failure Messenger could not see, such as a timeout or crash. The next delivery only
+ *   reports it to Messenger (see AbortMiddleware).
+ * - A step is a part of a handler whose result is stored with the job, and an undo reverses a step (see Steps).
+ * - A child is a message whose result another message, its parent, waits for. Its job has a `flowId`.
+ * - A blocked job is due, but has to wait, for example for a concurrency limit.
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
@@ -63,12 +72,12 @@ final class Transport implements
     /** Job names are this prefix and the message's class, such as symfony:App\Message\SendInvoice. */
     public const PREFIX = 'symfony:';
 
-    /** @internal begins a progress note that lists the handlers that have succeeded, one on each line */
+    /** @internal begins the part of the progress note that lists the handlers that have succeeded, one on each line */
     public const HANDLED_BY = "Handled by:\n";
 
     /**
-     * @internal begins an earlier line of that note, with the code of the last exception as JSON. The store's errors
-     *     have none.
+     * @internal begins the optional first line of the progress note, which has the code of the last exception as JSON.
+     *     The store's own record of an error has no field for the code.
      */
     public const ERROR_CODE = 'Error code: ';
 
@@ -95,10 +104,10 @@ final class Transport implements
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
      * @param string $location equal for transports that have the same DSN, prefix and schema
-     * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is
+     * @param float $redeliverTimeout seconds until the message of a killed worker, or one that a listener skipped, is
      *     delivered again
      * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is
-     *     one higher.
+     *     one higher, which leaves a delivery for reporting the failure to Messenger.
      * @param bool $tracing whether sending and handling a message create OpenTelemetry spans
      */
     public function __construct(
@@ -115,13 +124,14 @@ final class Transport implements
         public readonly bool $tracing = false,
     ) {}
 
+    /** Pushes a new job. If Messenger sends a received message for a retry, its existing job is retried instead. */
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
         if ($stamp?->retrying && $stamp->transport === $this && $stamp->job) {
-            // Steps are replayed in order, so their results fit only the message for which they ran.
+            // If the handler has used steps, changes to the message are dropped: the stored results fit the original.
             if (!$stamp->settled && $stamp->stepHandler === null) {
                 $this->reviseIfChanged($stamp->job, $envelope);
             }
@@ -132,26 +142,31 @@ final class Transport implements
         }
 
         [$class, $payload] = $this->encode($envelope);
-        // Messenger's retry strategy limits the tries.
+        // The job has unlimited tries (0), because Messenger's retry strategy decides when to give up.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
-        unset($options['context']['$rerun_of']); // decode() must leave the stamps of this copy.
+        // With this inherited entry, decode() would take the new job for a rerun and remove its stamps.
+        unset($options['context']['$rerun_of']);
         $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
-        $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
+        $isFailureCopy = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $declared = JobOptions::of($envelope);
-        $options += $failed
+        $options += $isFailureCopy
             ? ['delay' => $delay, 'tags' => $declared->tags]
             : self::pushOptions($declared, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $options['priority'] ??= $milliseconds < 0 ? 1 : null;
-        $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed));
+        $id = $this->translateErrors(
+            fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $isFailureCopy),
+        );
 
         return $envelope->with(new TransportMessageIdStamp($id));
     }
 
     /**
+     * Returns the arguments with which the message would be pushed, without pushing it.
+     *
      * @internal
-     * @return array<mixed> an item for Job::callAll()
+     * @return array<mixed> [name, payload, ...options], as Job::callAll() takes them
      */
     public function describeChild(Envelope $envelope): array
     {
@@ -192,8 +207,10 @@ final class Transport implements
     }
 
     /**
-     * @internal Returns whether a copy cannot replace the job, because the job has steps or signals, or a parent waits
-     *     for it.
+     * Returns whether a failed job must stay as a dead job although the failure transport gets a copy. The copy lacks
+     * the job's steps, its signals and the link to its parent. If the store cannot be read, the job stays.
+     *
+     * @internal
      */
     public function mustKeep(JobStamp $stamp): bool
     {
@@ -205,7 +222,12 @@ final class Transport implements
         }
     }
 
-    /** @internal Asks the store, because Job::isCancelled() may be a second behind. */
+    /**
+     * Returns whether the job has been cancelled, or false if the store fails. It asks the store, because
+     * Job::isCancelled() may be a second out of date.
+     *
+     * @internal
+     */
     public function isCancelled(string $id): bool
     {
         try {
@@ -234,10 +256,10 @@ final class Transport implements
     private function reviseIfChanged(Job $job, Envelope $envelope): void
     {
         $stored = $this->decode($job);
-        if ($this->isUnchanged($envelope, $stored)) {
+        if ($this->canRebuild($envelope, $stored)) {
             return;
         }
-        // receive() derives the later stamps of these classes from the job's failures.
+        // These stamps keep their stored values. receive() adds the job's failures to them, and would count twice.
         foreach ([DelayStamp::class, ErrorDetailsStamp::class, RedeliveryStamp::class] as $class) {
             $envelope = $envelope->withoutAll($class)->with(...$stored->all($class));
         }
@@ -245,19 +267,19 @@ final class Transport implements
         $new = JobOptions::of($envelope);
         $options = PayloadBuilder::options($envelope) + [
             'priority' => $new->priority,
-            // Naming the same group would cost the job its turn in an ordered group.
+            // Null keeps the group. Setting it again would cost the job its place among messages that run in order.
             'group' => $new->group === $old->group ? null : $new->group,
             'tags' => array_slice(array_unique([...$job->tags, ...$new->tags]), 0, self::MAX_TAGS),
         ];
         [, $payload] = $this->encode($envelope);
-        $this->call(static fn() => JobInternals::revise($job, [$job->name, $payload] + $options));
+        $this->translateErrors(static fn() => JobInternals::revise($job, [$job->name, $payload] + $options));
     }
 
     /**
      * Returns whether receive() can rebuild the envelope from the job. It cannot if the attempt changed the message or
      * added a stamp.
      */
-    private function isUnchanged(Envelope $envelope, Envelope $stored): bool
+    private function canRebuild(Envelope $envelope, Envelope $stored): bool
     {
         $encode = fn(Envelope $whole) => $this->serializer->encode(
             array_reduce(
@@ -268,7 +290,7 @@ final class Transport implements
         );
 
         return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES &&
-            !array_diff(self::handlersOf($stored), self::handlersOf($envelope)) &&
+            !array_diff(self::succeededHandlers($stored), self::succeededHandlers($envelope)) &&
             $encode($envelope) === $encode($stored);
     }
 
@@ -279,14 +301,14 @@ final class Transport implements
         $stamp = $envelope->last(JobStamp::class);
         // Later runs must not skip a handler that has given up, or whose steps may still have to be undone.
         $unfinished = $stamp?->hasUndos || $stamp?->failedWith ? [(string) $stamp->stepHandler] : [];
-        $handlers = array_diff(self::handlersOf($envelope), $unfinished);
+        $handlers = array_diff(self::succeededHandlers($envelope), $unfinished);
 
         return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') .
             ($handlers ? self::HANDLED_BY . implode("\n", $handlers) : '');
     }
 
     /** @return array<string> */
-    private static function handlersOf(Envelope $envelope): array
+    private static function succeededHandlers(Envelope $envelope): array
     {
         return array_map(
             static fn(HandledStamp $handled) => $handled->getHandlerName(),
@@ -294,7 +316,7 @@ final class Transport implements
         );
     }
 
-    /** The handler's own exception has the useful class and stack trace. */
+    /** Unwraps Messenger's exception to the handler's own, which has the useful class and stack trace. */
     private static function causeOf(?\Throwable $error): ?\Throwable
     {
         if (!($error instanceof HandlerFailedException)) {
@@ -302,7 +324,7 @@ final class Transport implements
         }
         $cause = $error->getPrevious() ?? $error;
 
-        // See SuspensionBoundary.
+        // SuspensionBoundary wraps a NotRetryable error once more, to keep Messenger from retrying it.
         return $cause instanceof UnrecoverableMessageHandlingException && $cause->getPrevious() instanceof NotRetryable
             ? $cause->getPrevious()
             : $cause;
@@ -315,7 +337,7 @@ final class Transport implements
      */
     public function get(int $fetchSize = 1, mixed ...$arguments): array
     {
-        return $this->call(function (): array {
+        return $this->translateErrors(function (): array {
             while ($job = $this->store->reserve($this->queue, $this->redeliverTimeout)) {
                 $job->keepAlive();
                 $envelope = $this->receive($job);
@@ -355,7 +377,8 @@ final class Transport implements
         // A requeued message gets all of its retries again.
         $requeued = $job->fence > $job->deliveries;
         $info = $job->fence > 1 ? $this->info($job->id) : null;
-        $stamp->abort = $this->abortOf($job, $info);
+        $stamp->abort = $this->unreportedAbort($job, $info);
+        // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it.
         $retries = $job->failures - ($stamp->abort instanceof AttemptAbortedException ? 1 : 0);
         if ($requeued || $retries) {
             $envelope = $envelope->with(
@@ -375,13 +398,16 @@ final class Transport implements
         return $envelope->with(
             ...array_map(
                 static fn(string $name) => new HandledStamp(null, $name),
-                array_diff($handlers, self::handlersOf($envelope)),
+                array_diff($handlers, self::succeededHandlers($envelope)),
             ),
         );
     }
 
-    /** Returns the error of earlier attempts that ended their process or their Batch, unless Messenger has seen it. */
-    private function abortOf(Job $job, ?JobInfo $info): ?\Throwable
+    /**
+     * Returns the error that this delivery must report instead of calling the handlers, or null. The causes are too
+     * many crashes, or a last attempt that timed out, called exit() or got no outcome from its batch handler.
+     */
+    private function unreportedAbort(Job $job, ?JobInfo $info): ?\Throwable
     {
         $last = array_slice($info->history ?? [], -1)[0] ?? null;
         $outcome = $last['outcome'] ?? null;
@@ -394,9 +420,10 @@ final class Transport implements
             );
         }
         $class = $info->lastError['class'] ?? null;
+        // Reporting an abort replaces the job's last error but adds no history entry, so the two differ afterwards.
+        $wasReported = $class !== ($last['class'] ?? null);
         $message = match (true) {
-            // The delivery that reports an abort adds no history entry, but its retry replaces the last error.
-            $job->failures === 0, $class !== ($last['class'] ?? null) => null,
+            $job->failures === 0, $wasReported => null,
             $outcome === 'timed_out' => AttemptAbortedException::TIMED_OUT,
             $outcome === 'exited' => 'The handler ended its process, for example with exit().',
             $class === MissingOutcome::class => $info->lastError['message'] ?? '',
@@ -408,6 +435,10 @@ final class Transport implements
             : RecordedException::applyTrace(new AttemptAbortedException($message), $info?->lastError);
     }
 
+    /**
+     * Removes the message, or keeps it as a dead job if JobStamp::$failure is set. The stamp determines the outcome, so
+     * reject() does the same. An envelope from all() or find() is not reserved, and its stamp has no `job`.
+     */
     public function ack(Envelope $envelope, mixed ...$arguments): void
     {
         $stamp = self::stampOf($envelope);
@@ -415,7 +446,7 @@ final class Transport implements
         $this->settle(
             $stamp,
             fn() => match (true) {
-                // A job that is not reserved stays where it is.
+                // A failed message that is not reserved stays where it is.
                 $failure !== null => $stamp->job?->fail($failure, undo: false),
                 $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
                 $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
@@ -425,13 +456,14 @@ final class Transport implements
         );
     }
 
+    /** Deletes a job that this process has not reserved. It cancels the job first, in case a worker has taken it. */
     private function removeWaiting(string $id): void
     {
         try {
-            // Throws for a job with pending undos, which the cancellation would undo instead of removing it.
+            // This dry run throws if the job has pending undos. Cancelling would run them instead of removing the job.
             $this->store->forget($id, state: 'waiting', dryRun: true);
         } catch (NotFound) {
-            // A worker may have taken the job meanwhile, which is why it is cancelled first.
+            // The job is no longer waiting, but it may be running.
         }
         if ($this->store->cancel($id)) {
             $this->store->forget($id);
@@ -502,7 +534,7 @@ final class Transport implements
     public function requeue(string $id): bool
     {
         try {
-            return $this->call(fn() => $this->store->retry($id, state: State::Dead) > 0);
+            return $this->translateErrors(fn() => $this->store->retry($id, state: State::Dead) > 0);
         } catch (TransportException $e) {
             $cause = $e->getPrevious();
             if ($cause instanceof NotFound) {
@@ -552,20 +584,20 @@ final class Transport implements
 
     public function setup(mixed ...$arguments): void
     {
-        $this->call($this->store->migrate(...));
+        $this->translateErrors($this->store->migrate(...));
     }
 
     /** @internal */
     public function stats(): Stats
     {
-        return $this->call(fn() => $this->store->stats($this->queue, minutes: 0));
+        return $this->translateErrors(fn() => $this->store->stats($this->queue, minutes: 0));
     }
 
     /** @internal Returns the job with this id if it is in this transport's queue. */
     public function info(mixed $id): ?JobInfo
     {
         try {
-            $info = is_string($id) ? $this->call(fn() => $this->store->find($id)) : null;
+            $info = is_string($id) ? $this->translateErrors(fn() => $this->store->find($id)) : null;
         } catch (\ValueError) {
             return null; // No job can have such an id.
         }
@@ -582,7 +614,7 @@ final class Transport implements
         $after = null;
         // Messenger's interactive commands start a new listing for each message, so the first page is small.
         while (
-            $page = $this->call(
+            $page = $this->translateErrors(
                 fn() => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after),
             )
         ) {
@@ -609,6 +641,7 @@ final class Transport implements
         return $envelope->with(new JobStamp($this, $info->id, dead: $info->state === State::Dead));
     }
 
+    /** Returns the envelope that is stored in the job's payload, with the job's id. Throws if it cannot be decoded. */
     private function decode(Job|JobInfo $job): Envelope
     {
         $payload = $job->payload;
@@ -621,13 +654,14 @@ final class Transport implements
         unset($payload['$arguments']);
         /** @var array{body: string, headers?: array<string, string>} $payload */
         $envelope = $this->serializer->decode($payload);
-        // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what
-        // Messenger has sent here.
+        // Since Symfony 8.1, a serializer returns its error as the message instead of throwing it. But an error with a
+        // RedeliveryStamp was decoded correctly: Messenger has sent it here as a failed message.
         $error = $envelope->getMessage();
         if ($error instanceof MessageDecodingFailedException && !$envelope->last(RedeliveryStamp::class)) {
             throw $error;
         }
-        // Until it is revised, a rerun has the stamps of the attempts of the job that it repeats.
+        // A rerun is a new job with the payload of a finished one, and must not inherit the stamps of that job's
+        // attempts. Once reviseIfChanged() has stored the envelope with the rerun's id, the stamps are its own.
         if (
             isset($job->context['$rerun_of']) &&
             $envelope->last(TransportMessageIdStamp::class)?->getId() !== $job->id
@@ -640,16 +674,18 @@ final class Transport implements
         return $envelope->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
     }
 
-    /** Waits for a store that is down for as long as the lease lasts, because giving up would run the message again. */
+    /**
+     * Stores the job's outcome by calling $operation, unless it is settled already. If the store is down, this keeps
+     * trying for as long as the lease lasts, because giving up would run the message again.
+     */
     private function settle(JobStamp $stamp, \Closure $operation): void
     {
         $deadline = microtime(true) + ($stamp->job ? $this->redeliverTimeout : 0);
         while (!$stamp->settled) {
             try {
-                if ($stamp->abort && $stamp->error) {
-                    if ($stamp->job) {
-                        JobInternals::markNotAttempted($stamp->job);
-                    }
+                if ($stamp->abort && $stamp->error && $stamp->job) {
+                    // This delivery has only reported an earlier attempt, so it must not count as another one.
+                    JobInternals::markNotAttempted($stamp->job);
                 }
                 $operation();
             } catch (NotFound) {
@@ -681,11 +717,13 @@ final class Transport implements
     }
 
     /**
+     * Returns the result of $operation, and turns an error of the store into Messenger's TransportException.
+     *
      * @template T
      * @param \Closure(): T $operation
      * @return T
      */
-    private function call(\Closure $operation): mixed
+    private function translateErrors(\Closure $operation): mixed
     {
         try {
             return $operation();

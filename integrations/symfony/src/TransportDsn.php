@@ -11,6 +11,9 @@ use Symfony\Component\Messenger\Exception\InvalidArgumentException;
  * Splits what follows "jobqueue:" into the DSN of a store and options. It also understands the DSNs and options of
  * Messenger's Doctrine and Redis transports.
  *
+ * The store is the database or Redis server that holds the jobs. TransportFactory first removes the transport's own
+ * options with take(). It then passes what remains to the extension, as storeDsn() and storeOptions().
+ *
  * @internal
  */
 final class TransportDsn
@@ -36,10 +39,12 @@ final class TransportDsn
 
     private readonly string $address;
 
-    /** @var array<string> the query string, which is not decoded so that the library receives it unchanged */
+    /** @var array<string> the query string's values by name, still URL-encoded so that they are passed on unchanged */
     private array $parameters = [];
 
-    /** @var array<mixed> the options that the query string does not override */
+    /**
+     * @var array<mixed> the transport's `options` in the configuration, except those that the query string overrides
+     */
     private array $options;
 
     /**
@@ -65,7 +70,8 @@ final class TransportDsn
             // A path without a host, as in redis:///run/redis.sock, is a socket.
             $address = "redis+unix://$match[1]";
         } elseif (preg_match('~^((?:redis|valkey)s?://[^/]+)/(?!\d+/?$)([^/@]+)(?:/[^/@]*){0,2}$~', $address, $match)) {
-            // The path is /STREAM/GROUP/CONSUMER, unless it is the number of a database.
+            // In Messenger's redis://HOST/STREAM/GROUP/CONSUMER, the stream becomes the queue and the rest is dropped.
+            // The pattern excludes redis://HOST/2, in which the number selects a database.
             $address = $match[1];
             $query = "$query&stream=$match[2]";
         }

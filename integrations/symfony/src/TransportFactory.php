@@ -21,6 +21,9 @@ use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
  * Creates a transport from `jobqueue:` followed by the DSN of a store, such as `jobqueue:redis://localhost`, or by
  * `doctrine://` and the name of a Doctrine connection.
  *
+ * The store is the database or Redis server that holds the jobs. The result is normally a Transport. A failure
+ * transport becomes a FailureView, and in development a FileTransport stands in if the PHP extension is not loaded.
+ *
  * @implements TransportFactoryInterface<Transport|FailureView|FileTransport>
  *
  * @internal
@@ -32,15 +35,16 @@ final class TransportFactory implements TransportFactoryInterface
     /** @internal Messenger's own transports do not limit the size of a message, so this is the library's maximum. */
     public const MAX_PAYLOAD_BYTES = 64 << 20;
 
-    /** The longest lease that the library supports. */
+    /** The longest time for which the library can reserve a job. */
     private const MAX_REDELIVER_SECONDS = 86400;
 
-    /** One less than the library allows. See Transport::receive(). */
+    /** One less than the library allows, because create() adds one. */
     private const MAX_CRASHES = 999_999;
 
     /**
-     * @var array<string, Queue> by store key. Each Queue on "memory:" has its own data, so the transports must share
-     *     one.
+     * Each Queue on "memory:" has its own data, so transports with the same DSN and options must share one.
+     *
+     * @var array<string, Queue> by Transport::$storeKey
      */
     private array $memoryStores = [];
 
@@ -94,7 +98,8 @@ final class TransportFactory implements TransportFactoryInterface
             $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->connections->dsnOf(...));
             $inMemory = str_starts_with($parsed->storeDsn(), 'memory:');
             if ($this->fallback && !extension_loaded('jobqueue')) {
-                $afterCommit = self::flag($parsed, 'after_commit') || $parsed->connectionName !== null || $inMemory;
+                // Files cannot join a transaction. Where the real store would, they are written after the commit.
+                $afterCommit = self::takeFlag($parsed, 'after_commit') || $parsed->connectionName !== null || $inMemory;
 
                 return $this->fallback->createTransport($name ?? 'default', $serializer, $inMemory, $afterCommit);
             }
@@ -102,6 +107,7 @@ final class TransportFactory implements TransportFactoryInterface
         } catch (\ValueError | \TypeError | InvalidArgumentException $e) {
             throw new InvalidArgumentException(sprintf('Invalid jobqueue transport "%s": %s', $name, $e->getMessage()));
         }
+        // A worker takes over the messages that a PHP without the extension has saved as files.
         if (!$inMemory) {
             $this->fallback?->addDestination($name ?? 'default', $serializer, $transport);
         }
@@ -131,30 +137,32 @@ final class TransportFactory implements TransportFactoryInterface
                 sprintf('The option "queue" must be a string, got %s.', json_encode($queue)),
             );
         }
-        $timeout = self::number($dsn, 'redeliver_timeout', 1, self::MAX_REDELIVER_SECONDS) ?? 30;
-        $maxCrashes = (int) (self::number($dsn, 'max_crashes', 0, self::MAX_CRASHES) ?? 3);
-        $afterCommit = self::flag($dsn, 'after_commit');
-        $tracing = self::flag($dsn, 'tracing') ?? false;
+        $timeout = self::takeNumber($dsn, 'redeliver_timeout', 1, self::MAX_REDELIVER_SECONDS) ?? 30;
+        $maxCrashes = (int) (self::takeNumber($dsn, 'max_crashes', 0, self::MAX_CRASHES) ?? 3);
+        $afterCommit = self::takeFlag($dsn, 'after_commit');
+        $tracing = self::takeFlag($dsn, 'tracing') ?? false;
         if ($tracing && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
             throw new InvalidArgumentException(
                 'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
             );
         }
 
-        // Transports that differ only in whether they may create the tables can share a pool.
-        $migrate = self::flag($dsn, 'migrate') ?? true;
+        // `migrate` is kept out of $storeKey, so that transports that differ only in it can share worker processes.
+        $migrate = self::takeFlag($dsn, 'migrate') ?? true;
         $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
         $schema = $dsn->take('schema');
         $storeOptions =
             [
                 'maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload,
-                // The extra delivery lets Messenger fail the message. See AbortMiddleware.
+                // 0 is unlimited. Otherwise one more delivery is needed, in which AbortMiddleware fails the message.
                 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0,
             ] + $dsn->storeOptions();
         if ($schema !== null) {
             $storeOptions['schema'] = $schema;
         }
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
+        // Transports with the same $storeKey can share a connection. Those with the same $location see the same jobs,
+        // even if their other options differ.
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
         $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));
         $inMemory = str_starts_with($dsn->storeDsn(), 'memory:');
@@ -187,8 +195,13 @@ final class TransportFactory implements TransportFactoryInterface
         );
     }
 
-    private static function number(#[\SensitiveParameter] TransportDsn $dsn, string $name, int $min, int $max): ?float
-    {
+    /** Removes a numeric option from $dsn and returns it, or null if it is not set. */
+    private static function takeNumber(
+        #[\SensitiveParameter] TransportDsn $dsn,
+        string $name,
+        int $min,
+        int $max,
+    ): ?float {
         $value = $dsn->take($name);
         if ($value !== null && (!is_numeric($value) || $value < $min || $value > $max)) {
             throw new InvalidArgumentException(
@@ -199,7 +212,8 @@ final class TransportFactory implements TransportFactoryInterface
         return $value === null ? null : (float) $value;
     }
 
-    private static function flag(#[\SensitiveParameter] TransportDsn $dsn, string $name): ?bool
+    /** Removes a boolean option from $dsn and returns it, or null if it is not set. */
+    private static function takeFlag(#[\SensitiveParameter] TransportDsn $dsn, string $name): ?bool
     {
         $value = $dsn->take($name);
         if ($value === null) {

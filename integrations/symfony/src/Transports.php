@@ -16,21 +16,29 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 /**
  * Finds the application's jobqueue transports, and knows which failure transport serves which transport.
  *
+ * A transport "of another kind" is not jobqueue's, such as Doctrine's. A store is the database or Redis server that
+ * holds the jobs of a jobqueue transport.
+ *
+ * A failure transport works in one of two ways. One of another kind stores a copy of each failed message. One of
+ * jobqueue normally stores nothing: the message stays in its queue as a "dead" job, which a FailureView lists.
+ *
  * @internal
  */
 final class Transports
 {
     /**
-     * @var array<string, Transport> by name. The application may decorate the services, so their class does not
-     *     identify them.
+     * The transports that TransportFactory has passed to add(). They cannot be recognized by the class of their
+     * service, because the application may decorate it.
+     *
+     * @var array<string, Transport> by name
      */
-    private array $created = [];
+    private array $jobqueueTransports = [];
 
     /** @var array<string, object> the transports of any kind that find() has loaded, by name */
     private array $loaded = [];
 
     /** @var array<string, FailureView> by name */
-    private array $views = [];
+    private array $failureViews = [];
 
     /**
      * @param ServiceProviderInterface<object> $receivers
@@ -48,7 +56,8 @@ final class Transports
     /** Records a new transport, and returns the object that Messenger uses for it. */
     public function add(string $name, Transport $transport): Transport|FailureView
     {
-        $this->created[$name] = $transport;
+        $this->jobqueueTransports[$name] = $transport;
+        // Makes `jobqueue forget` also delete the matching copies in failure transports outside this store.
         QueueInternals::setEraser(
             $transport->store,
             FailedMessageEraser::FRAMEWORK,
@@ -59,7 +68,7 @@ final class Transports
             return $transport;
         }
 
-        return $this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name));
+        return $this->failureViews[$name] = new FailureView($transport, fn() => $this->servedBy($name));
     }
 
     /** @return array<string> the names of all transports, of any kind */
@@ -72,7 +81,7 @@ final class Transports
         );
     }
 
-    /** Returns null if there is no such transport, or if it is of another kind. */
+    /** Returns the jobqueue transport $name, or null if it does not exist or is of another kind. */
     public function find(string $name): ?Transport
     {
         if ($this->receivers->has($name)) {
@@ -80,7 +89,7 @@ final class Transports
             $this->loaded[$name] = $this->receivers->get($name);
         }
 
-        return $this->created[$name] ?? null;
+        return $this->jobqueueTransports[$name] ?? null;
     }
 
     /** @throws InvalidArgumentException if there is no such transport, or if it is of another kind */
@@ -96,7 +105,11 @@ final class Transports
             );
     }
 
-    /** @throws InvalidArgumentException if there is no such transport, or if it cannot be consumed */
+    /**
+     * Returns the transport $name, which may be of any kind.
+     *
+     * @throws InvalidArgumentException if there is no such transport, or if it cannot be consumed
+     */
     public function receiver(string $name): ReceiverInterface
     {
         if (!$this->receivers->has($name)) {
@@ -127,13 +140,22 @@ final class Transports
         throw new InvalidArgumentException('No transport has a DSN that starts with "jobqueue:".');
     }
 
-    /** @return array<string, Transport> one jobqueue transport for each store */
+    /**
+     * Returns one jobqueue transport for each combination of a DSN and connection options.
+     *
+     * @return array<string, Transport> by Transport::$storeKey
+     */
     public function onePerStore(): array
     {
         return array_column(array_filter(array_map($this->find(...), $this->names())), null, 'storeKey');
     }
 
-    /** @return array<string, string> the name of the first jobqueue transport of each Transport::$location */
+    /**
+     * Returns the name of the first jobqueue transport of each store. Unlike onePerStore(), it ignores the options that
+     * do not change where the jobs are.
+     *
+     * @return array<string, string> by Transport::$location
+     */
     public function namesByLocation(): array
     {
         $names = [];
@@ -168,14 +190,16 @@ final class Transports
         }
     }
 
+    /** Returns the FailureView of a jobqueue failure transport that has been loaded, or null. */
     public function view(string $name): ?FailureView
     {
-        return $this->views[$name] ?? null;
+        return $this->failureViews[$name] ?? null;
     }
 
     /**
-     * Returns whether the transport's failure transport stores a copy of each failed message. A jobqueue transport does
-     * so only if it has the setting failure_transport itself, which shows that it is meant to be consumed.
+     * Returns whether the failed messages of the transport $name are copied to a different transport. A jobqueue
+     * failure transport takes copies only if it has the setting failure_transport itself, which shows that it is meant
+     * to be consumed.
      */
     public function copiesFailuresOf(string $name): bool
     {
@@ -199,7 +223,11 @@ final class Transports
         return $outside;
     }
 
-    /** @throws InvalidArgumentException if a worker would not receive the messages that the transport lists */
+    /**
+     * Refuses to consume a failure transport that lists dead jobs, because a worker would never receive them.
+     *
+     * @throws InvalidArgumentException
+     */
     public function checkConsumable(string $name): void
     {
         if (!in_array($name, $this->failureNames, true)) {
@@ -229,8 +257,10 @@ final class Transports
     }
 
     /**
-     * @return array<string, Transport> by name, one for each queue. It includes the failure transport itself, unless
-     *     that names another one for its own failures.
+     * Returns the jobqueue transports whose dead jobs the failure transport lists. That includes the failure transport
+     * itself, unless it names another one for its own failures.
+     *
+     * @return array<string, Transport> by name; only the first of those that share a queue
      */
     private function servedBy(string $failureName): array
     {
@@ -248,6 +278,7 @@ final class Transports
         return $sources;
     }
 
+    /** Returns the name of the failure transport of the transport $name, or null if it has none. */
     private function failureNameOf(string $name): ?string
     {
         if (!$this->failureTransports?->has($name)) {

@@ -44,6 +44,8 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  * A pool is a master process and its children, which consume the queues of one store (database or Redis server). The
  * command selects the pools from its arguments or the configuration, and runs a Pool for each.
  *
+ * A transport that is not jobqueue's, such as the Scheduler's, gets a separate "polling" pool (see PollStore).
+ *
  * @internal
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
@@ -51,6 +53,7 @@ final class WorkCommand
 {
     /**
      * @param ServiceProviderInterface<MessageBusInterface> $busesByName
+     * @param Consumer|null $fallback runs messenger:consume if the extension is not loaded; null outside dev and test
      * @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters
      * @param array<string, array{transports: non-empty-list<string>}> $configuredPools
      */
@@ -139,6 +142,7 @@ final class WorkCommand
         $drain = self::seconds('--drain', $drain);
         $longWait = self::seconds('--long-wait', $longWait);
         $lease = self::seconds('--lease', $lease);
+        // Only the options that are on the command line override a pool's configuration.
         $givenOptions =
             array_filter(
                 compact(
@@ -186,38 +190,37 @@ final class WorkCommand
             if ($reload) {
                 $io->getErrorStyle()->note('--reload needs the extension. Restart this command after a change.');
             }
-            $selected = $all ? $this->poolsOfAll($excludeReceivers) : $this->configuredPools;
+            $selected = $all ? $this->poolsForAllTransports($excludeReceivers) : $this->configuredPools;
             $names = $receivers ?: array_merge(...array_column($selected, 'transports'));
 
             return $this->fallback->run($console, $output, $names, $givenOptions);
         }
         TransportFactory::requireExtension();
-        $unopened = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
+        $initiallyClosed = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
 
         $selected = match (true) {
-            $all => $this->poolsOfAll($excludeReceivers),
+            $all => $this->poolsForAllTransports($excludeReceivers),
             $receivers !== [] => ['default' => ['transports' => $receivers]],
             default => $this->configuredPools,
         };
-        $pools = $workers = [];
+        $pools = $workerOptions = [];
         foreach ($selected as $name => $pool) {
-            // A batch would overtake the prefetched messages.
+            // A batch handler's process fetches further messages itself, which would overtake prefetched ones.
+            // recycleScope: --limit and --time-limit restart a configured pool, but otherwise end the command.
             $defaults = new PoolSettings(
                 $pool['transports'],
                 prefetch: !$this->hasBatchHandlers,
                 recycleScope: $usesConfiguration ? 'pool' : 'command',
             );
             try {
-                foreach (
-                    $this->split((string) $name, $defaults->with($pool)->with($givenOptions))
-                    as $part => $settings
-                ) {
+                $parts = $this->splitOffPollingPools((string) $name, $defaults->with($pool)->with($givenOptions));
+                foreach ($parts as $part => $settings) {
                     $pools[$part] = $settings;
                     $queueNames = array_map(
                         fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
                         $settings->transports,
                     );
-                    $workers[$part] = ['queues' => $queueNames] + $settings->workerOptions();
+                    $workerOptions[$part] = ['queues' => $queueNames] + $settings->workerOptions();
                 }
             } catch (InvalidArgumentException $e) {
                 throw $usesConfiguration
@@ -239,18 +242,25 @@ final class WorkCommand
             }
         }
         $stores = $pollingPools ? array_column($this->receivers->onePerStore(), 'store') : [];
-        // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
+        // Creating Messenger's Doctrine and Redis transports above may have opened connections. They are closed again,
+        // because a process with open connections cannot safely be forked.
         $this->receivers->close();
-        foreach ($unopened as $db) {
+        foreach ($initiallyClosed as $db) {
             $db->close();
         }
 
+        // Pools::run() starts this command again for each pool, and calls the callback in that process.
         $run = fn(): int => $usesConfiguration || count($pools) > 1
             ? Pools::run(
-                $workers,
-                fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options, $stores),
+                $workerOptions,
+                fn(string $name, array $queues, array $options) => $this->runPool(
+                    $io,
+                    $pools[$name],
+                    $options,
+                    $stores,
+                ),
             )
-            : $this->work($io, reset($pools), reset($pools)->workerOptions(), $stores);
+            : $this->runPool($io, reset($pools), reset($pools)->workerOptions(), $stores);
         try {
             $status = $reload
                 ? WorkerInternals::watch($this->files->sources(), $this->files->generated(), $run)
@@ -277,14 +287,17 @@ final class WorkCommand
     }
 
     /**
+     * Runs one pool with this process as its master, and returns the exit status.
+     *
      * @param array<string, mixed> $options those of JobQueue\Worker
-     * @param list<Queue> $stores all of the application's
+     * @param list<Queue> $stores the application's stores, in which a polling pool looks for restart requests
      */
-    private function work(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
+    private function runPool(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
     {
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         if ($this->hasBatchHandlers) {
-            // An unused Acknowledger throws when it is destroyed. A stack trace would delay that until another message.
+            // Messenger's Acknowledger throws when it is destroyed without ack() or nack(). As an argument in a stack
+            // trace it would live on, and throw while an unrelated message is being handled.
             ini_set('zend.exception_ignore_args', true);
         }
         $receivers = array_combine(
@@ -334,7 +347,7 @@ final class WorkCommand
      * @return array<string, array{transports: non-empty-list<string>}> one pool for each store, named after its first
      *     transport
      */
-    private function poolsOfAll(array $excluded): array
+    private function poolsForAllTransports(array $excluded): array
     {
         $pools = $poolNames = [];
         foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
@@ -347,14 +360,14 @@ final class WorkCommand
     }
 
     /**
-     * Moves each transport of another kind into a pool of its own. That has one process, or a schedule would run
-     * several times.
+     * Splits a pool into a main pool for its jobqueue transports, and a polling pool for each other transport. A
+     * polling pool has one process, because several would each run the Scheduler's tasks.
      *
      * @return array<string, PoolSettings> by name
      */
-    private function split(string $pool, PoolSettings $settings): array
+    private function splitOffPollingPools(string $pool, PoolSettings $settings): array
     {
-        $pools = $own = [];
+        $pools = $jobqueueTransports = [];
         foreach (array_unique($settings->transports) as $name) {
             $this->receivers->checkConsumable($name);
             $transport = $this->receivers->receiver($name);
@@ -370,7 +383,7 @@ final class WorkCommand
                 ]);
                 continue;
             }
-            foreach ($own as $otherName => $other) {
+            foreach ($jobqueueTransports as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
                         "The transports \"$otherName\" and \"$name\" must be different " .
@@ -378,14 +391,15 @@ final class WorkCommand
                     );
                 }
             }
-            $own[$name] = $transport;
+            $jobqueueTransports[$name] = $transport;
         }
-        if (!$own) {
+        if (!$jobqueueTransports) {
             return $pools;
         }
 
-        // Only the main pool knows when the command can exit without waiting for a long message.
-        return [$pool => $settings->with(['transports' => array_keys($own)])] +
+        // A polling pool that reaches --limit or --time-limit only restarts itself. If it ended the command, the main
+        // pool would take no messages while it waits for a long one to finish.
+        return [$pool => $settings->with(['transports' => array_keys($jobqueueTransports)])] +
             array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pools);
     }
 

@@ -20,8 +20,8 @@ use OpenTelemetry\API\Trace\SpanKind;
 use OpenTelemetry\API\Trace\TracerProviderInterface;
 
 /**
- * Wraps the push and flow methods of a Queue. Each call creates a producer span, and stores its W3C
- * trace context with each job unless the job's context has a traceparent.
+ * Wraps the methods of a Queue that push jobs or flows (chains, batches and graphs of jobs). Each call creates a
+ * producer span, and stores its W3C trace context with each job unless the job's context has a traceparent.
  *
  * The methods take the arguments of the Queue's methods. Options must be passed by name.
  */
@@ -30,7 +30,7 @@ final class TracedQueue implements QueueInterface
     /** The span of the push() that is in progress. */
     private ?SpanInterface $pushSpan = null;
 
-    /** The Queue, or the view of it that using() has created. */
+    /** Receives the calls. It is $queue or, after using(), the Queue that writes through that connection. */
     private Queue $target;
 
     /**
@@ -66,11 +66,12 @@ final class TracedQueue implements QueueInterface
      */
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): self
     {
-        $view = clone $this;
-        $view->target = $this->queue->using($connection, $inTransaction);
-        $view->pushSpan = &$this->pushSpan; // The listener reads this object's property.
+        $clone = clone $this;
+        $clone->target = $this->queue->using($connection, $inTransaction);
+        // The listener is bound to the original object, so the clone must share this property with it.
+        $clone->pushSpan = &$this->pushSpan;
 
-        return $view;
+        return $clone;
     }
 
     /** Queue::push() in a "send" span. */
@@ -177,6 +178,8 @@ final class TracedQueue implements QueueInterface
     }
 
     /**
+     * Calls $create in a span, and returns the flow's id. The jobs and the callback jobs get the trace context.
+     *
      * @param iterable<mixed> $jobs
      * @param array<mixed> $options
      */
@@ -215,6 +218,8 @@ final class TracedQueue implements QueueInterface
     }
 
     /**
+     * Yields each job with the trace context added, and counts the jobs in an attribute of $span.
+     *
      * @param iterable<mixed> $jobs
      * @return \Generator<mixed>
      */
@@ -227,6 +232,10 @@ final class TracedQueue implements QueueInterface
         }
     }
 
+    /**
+     * Adds the trace context to a job object, a job name or an array [job, payload, ...options]. Any other value is
+     * returned unchanged, for the Queue to validate.
+     */
     private static function tracedJob(mixed $job): mixed
     {
         $item = is_object($job) || is_string($job) ? [$job] : $job;

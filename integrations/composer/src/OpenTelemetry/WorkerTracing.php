@@ -25,7 +25,9 @@ final class WorkerTracing
     /** The span of the running attempt. */
     private ?SpanInterface $span = null;
     private ?ScopeInterface $scope = null;
-    private bool $hasOutcome = false;
+
+    /** False until an event tells how the attempt ended. If none does, end() marks the span as failed. */
+    private bool $isOutcomeReported = false;
 
     private function __construct(private readonly TracerProviderInterface $provider) {}
 
@@ -41,7 +43,7 @@ final class WorkerTracing
 
         return $tracing
             ->addFlushListeners($worker)
-            ->on('job.processing', fn(Event $event) => $tracing->startUntilCleanup($event->job))
+            ->on('job.processing', fn(Event $event) => $tracing->startAndDeferEnd($event->job))
             ->on('job.processed', $tracing->recordOutcome(...))
             ->on('job.released', $tracing->recordOutcome(...))
             ->on('job.suspended', $tracing->recordOutcome(...))
@@ -62,7 +64,7 @@ final class WorkerTracing
     {
         $tracing = new self(Globals::tracerProvider());
         $span = $tracing->start($job, $attempt);
-        $tracing->hasOutcome = true;
+        $tracing->isOutcomeReported = true; // No event is needed, because the catch block records a failure.
         try {
             return $handler();
         } catch (\Throwable $error) {
@@ -91,16 +93,19 @@ final class WorkerTracing
             ->on('child.started', fn() => register_shutdown_function($this->shutDown(...)));
     }
 
-    private function startUntilCleanup(?Job $job): void
+    private function startAndDeferEnd(?Job $job): void
     {
         assert($job !== null);
         $this->start($job, $job->attempt);
-        $job->defer($this->end(...)); // cleanups run in reverse order, so the span includes the handler's cleanups
+        // Deferred callbacks run in reverse order, so the span includes those that the handler adds.
+        $job->defer($this->end(...));
     }
 
+    /** Starts and activates the attempt's span, as a child of the span in which the job was pushed. */
     private function start(Job $job, int $attempt): SpanInterface
     {
-        // The current context may hold the global tracer provider, which the handler needs. Only its span is removed.
+        // A job that was pushed without a trace must not join a span that happens to be active here. The rest of the
+        // current context is kept, because it may hold the global tracer provider, which the handler needs.
         $withoutSpan = Span::getInvalid()->storeInContext(Context::getCurrent());
         $parent = TraceContextPropagator::getInstance()->extract($job->context, context: $withoutSpan);
         $builder = Spans::builder($this->provider, 'process')
@@ -114,14 +119,18 @@ final class WorkerTracing
         $this->span = $span = $builder->startSpan();
         Spans::describeJob($span, 'process', $job->queue, $job->id, $job->name);
         $this->scope = $span->storeInContext($parent)->activate();
-        $this->hasOutcome = false;
+        $this->isOutcomeReported = false;
 
         return $span;
     }
 
+    /**
+     * Notes that the attempt has ended, and adds its exception to the span. job.suspended has an exception if the job
+     * is waiting to retry a failed Job::step().
+     */
     private function recordOutcome(Event $event): void
     {
-        $this->hasOutcome = true;
+        $this->isOutcomeReported = true;
         if (
             $this->span &&
             in_array($event->name, ['job.exception', 'job.suspended'], true) &&
@@ -134,8 +143,8 @@ final class WorkerTracing
 
     private function end(): void
     {
-        if ($this->span && !$this->hasOutcome) {
-            // fail(), exit(), a fatal error or an ignored timeout
+        if ($this->span && !$this->isOutcomeReported) {
+            // The handler called fail() or exit(), had a fatal error, or ignored its timeout.
             Spans::recordError($this->span, null);
         }
         $this->scope?->detach();
@@ -152,7 +161,7 @@ final class WorkerTracing
     private function flush(): void
     {
         if (method_exists($this->provider, 'forceFlush')) {
-            // only the SDK's provider has it
+            // The SDK's provider has this method, but the API's interface does not.
             $this->provider->forceFlush();
         }
     }

@@ -25,7 +25,9 @@ use PHPUnit\Framework\Attributes\Before;
  * of waiting, Queue::wait() calls runPendingJobs(). A rollback undoes the pushes, flows and signals
  * that went through Queue::using().
  *
- * Without the extension, pushes are only recorded, and a test that needs more is skipped.
+ * A flow is a chain, batch or graph of jobs, which are its members. A dead job has failed permanently.
+ *
+ * Without the PHP extension jobqueue, pushes are only recorded, and a test that needs more is skipped.
  *
  * Methods with a $job parameter select pushed jobs. $job is a job name, the name of a job class, or
  * a job object, which also compares the arguments. $where receives each candidate as it was pushed
@@ -34,12 +36,19 @@ use PHPUnit\Framework\Attributes\Before;
 trait InteractsWithJobs
 {
     private ?Queue $jobQueue = null;
+    /** Replaces the queue if the extension is not loaded, and is null otherwise. */
     private ?PushRecorder $pushRecorder = null;
     private ?JobRunner $jobRunner = null;
-    /** @var list<JobInfo|Event> a push remains a job.pushed event until its transaction has committed */
+    /**
+     * Every push in order. An entry is the job.pushed event until the job is visible in the store, which may need a
+     * commit. snapshotCommittedJobs() then replaces it by a snapshot of the job.
+     *
+     * @var list<JobInfo|Event>
+     */
     private array $pushedJobs = [];
-    /** @var list<int> the label that $jobTransactions gave each of $pushedJobs */
+    /** @var list<int> for each of $pushedJobs, the number under which $jobTransactions reports its rollback, or 0 */
     private array $pushLabels = [];
+    /** Imitates rollbacks for a queue in memory. Its check() removes the jobs that were rolled back. */
     private ?MemoryTransactions $jobTransactions = null;
 
     /** Returns the test's queue. */
@@ -49,11 +58,14 @@ trait InteractsWithJobs
     }
 
     /**
-     * Replaces the test's queue, and returns the new one. Call it before you create a worker.
+     * Replaces the test's queue, and returns the new one. Call it before you create a worker. The store's waiting and
+     * dead jobs are deleted first.
      *
-     * With the DSN of your test database, pushes and doneStatement() commit or roll back with your
-     * transactions. Guards and executeFenced() need Redis. The waiting and dead jobs of the store are
-     * deleted first. Only "memory:" supports advanceTime().
+     * Choose the store by what the test needs:
+     *
+     * - Your test database, for pushes and doneStatement() to commit or roll back with your transactions.
+     * - Redis, for the push option `guard` and executeFenced().
+     * - "memory:", for advanceTime().
      *
      * @param array<string, mixed> $options as for the constructor of Queue
      */
@@ -72,12 +84,15 @@ trait InteractsWithJobs
         $this->jobQueue = $queue = new Queue($dsn, $options + ['persistent' => false]);
         $this->jobTransactions = str_starts_with($dsn, 'memory:') ? new MemoryTransactions($queue) : null;
         QueueInternals::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
-        $queue->migrate(); // A transaction of the test would block it later.
+        $queue->migrate(); // Creates the tables now, before a transaction of the test can block that.
+
+        // Empties the store. withoutUndo also deletes the jobs that would first have to reverse their finished steps.
         foreach ($queue->queues() as $name) {
             $queue->clear($name, withoutUndo: true);
         }
+        // Clearing the members of a flow has pushed its callback jobs, such as `finally`. This discards them.
         while ($callback = $queue->reserve($queue->queues())) {
-            $callback->done(); // of a flow whose members were just cleared
+            $callback->done();
         }
         $queue->forget(all: true, withoutUndo: true);
 
@@ -116,9 +131,9 @@ trait InteractsWithJobs
             PushRecorder::skip('runPendingJobs()');
         }
         $attempts = 0;
-        $this->findCommittedJobs();
+        $this->snapshotCommittedJobs();
         foreach ($this->jobRunner()->run($throw) as $attempts) {
-            $this->findCommittedJobs();
+            $this->snapshotCommittedJobs();
             if ($attempts > $limit) {
                 Assert::fail(
                     "Jobs are still ready after $limit attempts. " .
@@ -166,7 +181,7 @@ trait InteractsWithJobs
 
         return array_values(
             array_filter(
-                $this->findCommittedJobs(),
+                $this->snapshotCommittedJobs(),
                 fn(JobInfo $info): bool => ($name === null || $info->name === $name) &&
                     ($payload === null || self::comparable($info->payload) === $payload) &&
                     ($where === null || $where($info)),
@@ -244,11 +259,12 @@ trait InteractsWithJobs
         return $this->jobRunner ??= new JobRunner($this->jobQueue(), $this->createJobWorker($this->jobQueue()));
     }
 
-    /** Returns $push itself if its job is not in the store. */
+    /** Returns the job of a job.pushed event, or the event itself if the job is not visible in the store. */
     private function findPushedJob(Event $push): JobInfo|Event
     {
         assert(is_string($push->data['id']));
-        // A member of a flow cannot be found while it waits for other members.
+        // find() misses a member of a flow that waits for other members. If the flow exists, the event's description of
+        // that member is used instead.
         $member = $push->data['info'] ?? null;
 
         return $this->jobQueue()->find($push->data['id']) ??
@@ -256,11 +272,12 @@ trait InteractsWithJobs
     }
 
     /**
-     * Call this before a job runs, because a finished job cannot be found.
+     * Saves the newly visible jobs in $pushedJobs, and returns all pushed jobs that were not rolled back. Call this
+     * before a job runs, because the store no longer has it once it has finished.
      *
      * @return array<JobInfo>
      */
-    private function findCommittedJobs(): array
+    private function snapshotCommittedJobs(): array
     {
         if ($this->pushRecorder) {
             return $this->pushRecorder->jobs();
@@ -315,7 +332,10 @@ trait InteractsWithJobs
         if ($this->pushRecorder) {
             return self::comparable(PushRecorder::payloadOf($job));
         }
-        QueueInternals::replaceAll($queue = new Queue('memory:'));
+        // The job is pushed to a scratch queue. Every Queue object is redirected to the test's queue, so that
+        // redirection has to change meanwhile.
+        $queue = new Queue('memory:');
+        QueueInternals::replaceAll($queue);
         try {
             return self::comparable($queue->find($queue->push($job))?->payload);
         } finally {

@@ -24,16 +24,16 @@ final class JobRunner
     /** The attempt that the current runNext() has started, and the exception that it threw. */
     private ?Job $started = null;
     private ?\Throwable $exception = null;
-    /** @var array<string, int> the last known number of deliveries, by job id */
-    private array $deliveries = [];
+    /** @var array<string, int> by job id, how often the job had been reserved when this class last saw it */
+    private array $seenDeliveries = [];
 
     public function __construct(private readonly Queue $queue, public readonly Worker $worker)
     {
         $worker->on('job.processing', function (Event $event): void {
             $this->started = $event->job;
         });
+        // An exception inside Job::step() comes with job.suspended, because the job then waits to retry that step.
         foreach (['job.exception', 'job.suspended'] as $name) {
-            // a failed try of a step suspends the job
             $worker->on($name, function (Event $event): void {
                 $error = $event->data['exception'] ?? null;
                 $this->exception = $error instanceof \Throwable ? $error : null;
@@ -48,12 +48,13 @@ final class JobRunner
      */
     public function run(bool $throw): \Generator
     {
-        $this->findUnstartedJob(); // skips the deliveries to other workers and to Queue::reserve()
+        // Earlier deliveries, to other workers or to Queue::reserve(), must not be reported as failures of this run.
+        $this->scanForNewDeliveries();
         for ($attempts = 1; ; $attempts++) {
             $this->started = $this->exception = null;
             $ran = $this->worker->runNext($this->queue->queues());
             if ($throw) {
-                $this->checkOutcome();
+                $this->throwIfFailed();
             }
             if (!$ran) {
                 return;
@@ -62,17 +63,18 @@ final class JobRunner
         }
     }
 
-    private function checkOutcome(): void
+    /** Throws the handler's exception, or JobFailed, if the job of the last runNext() has failed. */
+    private function throwIfFailed(): void
     {
         if ($this->started === null) {
-            $job = $this->findUnstartedJob();
+            $job = $this->scanForNewDeliveries();
             if ($job) {
                 throw new JobFailed($job);
             }
 
             return;
         }
-        $this->deliveries[$this->started->id] = $this->started->deliveries;
+        $this->seenDeliveries[$this->started->id] = $this->started->deliveries;
         if ($this->exception !== null) {
             throw $this->exception;
         }
@@ -83,11 +85,13 @@ final class JobRunner
     }
 
     /**
-     * No event reports a job that the worker reserved but could not start, for example because it
-     * has no handler. Such a job is now delayed or dead, and has more deliveries than this class
-     * has seen.
+     * Updates $seenDeliveries for all delayed and dead (permanently failed) jobs. Returns the first one that has been
+     * reserved since it was last seen, or null.
+     *
+     * This detects a job that the worker reserved but could not start, for example because it has no handler. No event
+     * reports such a job.
      */
-    private function findUnstartedJob(): ?JobInfo
+    private function scanForNewDeliveries(): ?JobInfo
     {
         $found = null;
         foreach ($this->queue->queues() as $name) {
@@ -95,8 +99,8 @@ final class JobRunner
                 $page = [];
                 while ($page = $this->queue->jobs($name, $state, after: $page ? end($page)->cursor : null)) {
                     foreach ($page as $job) {
-                        if ($job->deliveries > ($this->deliveries[$job->id] ?? 0)) {
-                            $this->deliveries[$job->id] = $job->deliveries;
+                        if ($job->deliveries > ($this->seenDeliveries[$job->id] ?? 0)) {
+                            $this->seenDeliveries[$job->id] = $job->deliveries;
                             $found ??= $job;
                         }
                     }

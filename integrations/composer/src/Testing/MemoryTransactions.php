@@ -25,7 +25,7 @@ final class MemoryTransactions
     /** The label of the push in progress, or 0. */
     public int $label = 0;
 
-    /** @var array<int, true> by label */
+    /** @var array<int, true> its keys are the labels of the pushes that were rolled back */
     public array $rolledBack = [];
 
     private int $lastLabel = 0;
@@ -49,7 +49,8 @@ final class MemoryTransactions
         ?callable $inTransaction = null,
     ): mixed {
         $this->check();
-        $outer = $this->label;
+        // Pushes can nest, for example if a listener pushes another job.
+        $outerLabel = $this->label;
         $label = ++$this->lastLabel;
         $this->detector->watch($connection, $inTransaction, function () use ($label): void {
             QueueInternals::undoWrites($this->queue, $label);
@@ -58,17 +59,18 @@ final class MemoryTransactions
         QueueInternals::labelWrites($this->queue, $label);
         $this->label = $label;
         try {
-            // Reflection does not apply this file's strict_types.
+            // A direct call would apply this file's strict_types, and reject arguments that PHP otherwise converts.
             return (new \ReflectionMethod($this->queue, $method))->invokeArgs($this->queue, $arguments);
         } finally {
-            QueueInternals::labelWrites($this->queue, $outer);
-            $this->label = $outer;
+            QueueInternals::labelWrites($this->queue, $outerLabel);
+            $this->label = $outerLabel;
         }
     }
 
     /** Undoes the pushes that have been rolled back. */
     public function check(): void
     {
+        // The extension calls this before each use of the queue, which includes the uses by push() and by this method.
         if ($this->isChecking || $this->label) {
             return;
         }

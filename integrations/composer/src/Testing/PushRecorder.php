@@ -50,7 +50,11 @@ final class PushRecorder
         $this->connections = new \WeakMap();
     }
 
-    /** @param array<string, mixed> $arguments by name */
+    /**
+     * Imitates one call of the extension, such as Queue::push(), or skips the test if that is not possible.
+     *
+     * @param array<string, mixed> $arguments by parameter name
+     */
     public function __invoke(?object $object, string $method, array $arguments): mixed
     {
         $queue = $object instanceof Queue ? $object : self::skip("$method()");
@@ -66,7 +70,7 @@ final class PushRecorder
         };
     }
 
-    /** Makes the recorder receive the calls, or with null lets them throw again. */
+    /** Makes $recorder receive the calls of the extension's classes. With null, those calls throw again. */
     public static function install(?self $recorder): void
     {
         // @phpstan-ignore-next-line because only polyfill-types.php declares this class
@@ -103,7 +107,11 @@ final class PushRecorder
         };
     }
 
-    /** @return array<string, mixed> */
+    /**
+     * Returns the value of each constructor parameter, read from the property of the same name.
+     *
+     * @return array<string, mixed>
+     */
     private static function constructorArguments(object $object): array
     {
         $arguments = [];
@@ -115,17 +123,25 @@ final class PushRecorder
         return $arguments;
     }
 
-    /** @param array<string, mixed> $arguments */
+    /**
+     * Returns a new Queue whose pushes are forgotten if the given connection rolls back.
+     *
+     * @param array<string, mixed> $arguments
+     */
     private function using(array $arguments): Queue
     {
         /** @var array{connection: \PDO|callable, inTransaction: ?callable} $arguments */
-        $view = new Queue();
-        $this->connections[$view] = [$arguments['connection'], $arguments['inTransaction']];
+        $bound = new Queue();
+        $this->connections[$bound] = [$arguments['connection'], $arguments['inTransaction']];
 
-        return $view;
+        return $bound;
     }
 
-    /** @param array<string, mixed> $arguments */
+    /**
+     * Records the jobs of a batch, chain or graph (a flow), and returns its id.
+     *
+     * @param array<string, mixed> $arguments
+     */
     private function createFlow(Queue $queue, array $arguments): string
     {
         $id = is_string($arguments['id']) ? $arguments['id'] : bin2hex(random_bytes(16));
@@ -157,6 +173,7 @@ final class PushRecorder
         }
         $arguments['onChunk']($ids);
 
+        // As in Queue::pushMany(), the ids go only to the callback.
         return [];
     }
 
@@ -168,12 +185,13 @@ final class PushRecorder
         if (is_object($arguments['job'])) {
             $arguments += $withoutNulls(self::declaredBy($arguments['job']));
         }
-        $job = self::describe($arguments);
+        $job = self::createJobInfo($arguments);
+        // The option `guard` makes the push depend on data in Redis.
         if (isset($arguments['guard'])) {
             self::skip('A guard');
         }
         if (isset($arguments['id']) || $job->unique !== null) {
-            $this->skipIfDuplicate($job);
+            $this->skipTestIfDuplicate($job);
         }
         if (isset($this->connections[$queue])) {
             [$connection, $inTransaction] = $this->connections[$queue];
@@ -186,7 +204,7 @@ final class PushRecorder
         return $job->id;
     }
 
-    private function skipIfDuplicate(JobInfo $job): void
+    private function skipTestIfDuplicate(JobInfo $job): void
     {
         foreach ($this->jobs() as $other) {
             if ($other->id === $job->id || ($job->unique !== null && $other->unique === $job->unique)) {
@@ -202,7 +220,8 @@ final class PushRecorder
             ((new \ReflectionObject($job))->getAttributes(AsJob::class)[0] ?? null)?->newInstance() ??
             throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
         $payload = self::constructorArguments($job);
-        // The attribute's `unique` and `group` name the argument whose value becomes the key.
+        // The attribute's `unique` and `group` each name a constructor argument. If that is $userId = 7 in the job
+        // "sync", the unique key is "sync:7" and the group is "userId:7".
         $key = static function (?string $prefix, ?string $argument) use ($payload): ?string {
             $value = $payload[$argument ?? ''] ?? null;
 
@@ -222,8 +241,12 @@ final class PushRecorder
         ];
     }
 
-    /** @param array<mixed> $push */
-    private static function describe(array $push): JobInfo
+    /**
+     * Builds the JobInfo that a real queue would return after a push with these arguments.
+     *
+     * @param array<mixed> $push
+     */
+    private static function createJobInfo(array $push): JobInfo
     {
         /** @var array{job: mixed, name?: string, id?: string, payload?: mixed, tags?: string|list<string>,
          *     delay?: \DateInterval|int|float, at?: \DateTimeInterface} $push */
@@ -251,6 +274,7 @@ final class PushRecorder
             $values['options']['tags'] = (array) $push['tags'];
         }
 
+        // Properties that a push does not determine, such as counters, become null or 0.
         $class = new \ReflectionClass(JobInfo::class);
         $info = $class->newInstanceWithoutConstructor();
         foreach ($class->getProperties() as $property) {

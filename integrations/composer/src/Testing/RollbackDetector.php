@@ -20,10 +20,15 @@ final class RollbackDetector
     /** Static, because a connection and its table may outlast a test. */
     private static int $lastId = 0;
 
-    /** @var array<int, array{\PDO|\Closure, ?callable}> the arguments of using(), by object id */
+    /**
+     * The arguments of Queue::using(), by the connection's object id: a PDO or a function that executes SQL, and
+     * optionally a function that returns whether a transaction is open.
+     *
+     * @var array<int, array{\PDO|\Closure, ?callable}>
+     */
     private array $connections = [];
 
-    /** @var array<int, array<int, \Closure>> by connection and row, what undoes each uncommitted push */
+    /** @var array<int, array<int, \Closure>> the callbacks that undo uncommitted pushes, by connection id and row id */
     private array $pending = [];
 
     /** Makes check() call $undo if the transaction or savepoint that is open now is rolled back. */
@@ -36,7 +41,7 @@ final class RollbackDetector
         $id = ++self::$lastId;
         self::query($connection, self::CREATE);
         self::query($connection, "INSERT INTO jobqueue_test_pushes VALUES ($id)");
-        // A stub in place of the connection stores nothing.
+        // A mocked connection stores no row, which must not look like a rollback later.
         if (self::query($connection, "SELECT id FROM jobqueue_test_pushes WHERE id = $id")) {
             $this->connections[spl_object_id($connection)] = [$connection, $inTransaction];
             $this->pending[spl_object_id($connection)][$id] = $undo;
@@ -47,14 +52,14 @@ final class RollbackDetector
     public function check(): void
     {
         $rolledBack = [];
-        foreach (array_keys($this->connections) as $key) {
-            $rolledBack += $this->takeRolledBack($key);
-            if ($this->pending[$key] && $this->closeIfAbandoned($key)) {
-                $rolledBack += $this->pending[$key];
-                $this->pending[$key] = [];
+        foreach (array_keys($this->connections) as $connectionId) {
+            $rolledBack += $this->takeRolledBack($connectionId);
+            if ($this->pending[$connectionId] && $this->closeIfAbandoned($connectionId)) {
+                $rolledBack += $this->pending[$connectionId];
+                $this->pending[$connectionId] = [];
             }
-            if (!$this->pending[$key]) {
-                unset($this->connections[$key], $this->pending[$key]);
+            if (!$this->pending[$connectionId]) {
+                unset($this->connections[$connectionId], $this->pending[$connectionId]);
             }
         }
         krsort($rolledBack);
@@ -63,43 +68,52 @@ final class RollbackDetector
         }
     }
 
-    /** @return array<int, \Closure> */
-    private function takeRolledBack(int $key): array
+    /**
+     * Removes the pushes whose row is gone from $pending, and returns their callbacks by row id. If the transaction has
+     * ended, the other pushes were committed, and are no longer watched.
+     *
+     * @return array<int, \Closure>
+     */
+    private function takeRolledBack(int $connectionId): array
     {
-        [$connection, $inTransaction] = $this->connections[$key];
+        [$connection, $inTransaction] = $this->connections[$connectionId];
         try {
             self::query($connection, self::CREATE); // A rollback may have removed the table.
-            $kept = array_flip(self::query($connection, 'SELECT id FROM jobqueue_test_pushes'));
+            $existingRows = array_flip(self::query($connection, 'SELECT id FROM jobqueue_test_pushes'));
         } catch (\Exception) {
             return []; // For example, PostgreSQL refuses queries between an error and the rollback.
         }
-        $pushes = $this->pending[$key];
-        $this->pending[$key] = self::mayRollBack($connection, $inTransaction)
-            ? array_intersect_key($pushes, $kept)
+        $pushes = $this->pending[$connectionId];
+        $this->pending[$connectionId] = self::mayRollBack($connection, $inTransaction)
+            ? array_intersect_key($pushes, $existingRows)
             : [];
 
-        return array_diff_key($pushes, $kept);
+        return array_diff_key($pushes, $existingRows);
     }
 
-    /** Returns true if only this object kept a PDO with an open transaction alive. PHP has then rolled it back. */
-    private function closeIfAbandoned(int $key): bool
+    /**
+     * Closes a PDO that the application has dropped in the middle of a transaction, and returns whether it did. In
+     * production PHP would destroy that PDO and roll back, but here $connections keeps it alive.
+     */
+    private function closeIfAbandoned(int $connectionId): bool
     {
-        [$connection, $inTransaction] = $this->connections[$key];
+        [$connection, $inTransaction] = $this->connections[$connectionId];
         if (!($connection instanceof \PDO) || !$connection->inTransaction()) {
             return false;
         }
 
         // Drops this object's references, and restores them if the PDO survives.
         $reference = \WeakReference::create($connection);
-        unset($connection, $this->connections[$key]);
+        unset($connection, $this->connections[$connectionId]);
         $connection = $reference->get();
         if ($connection) {
-            $this->connections[$key] = [$connection, $inTransaction];
+            $this->connections[$connectionId] = [$connection, $inTransaction];
         }
 
         return !$connection;
     }
 
+    /** Returns whether a transaction is open, or true if that cannot be determined. */
     private static function mayRollBack(\PDO|\Closure $connection, ?callable $inTransaction): bool
     {
         if ($inTransaction) {

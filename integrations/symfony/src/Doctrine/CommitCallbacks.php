@@ -18,13 +18,13 @@ use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
  */
 final class CommitCallbacks extends AbstractConnectionMiddleware
 {
-    /** @var list<\Closure> */
+    /** @var list<\Closure> run in order after a commit, and discarded by a rollback */
     public array $callbacks = [];
 
     /** @var list<\Closure> run in reverse order by a rollback, and discarded by a commit */
     public array $rollbackCallbacks = [];
 
-    /** @var array<string, array{int, int}> the number of callbacks of each kind at each savepoint */
+    /** @var array<string, array{int, int}> by name, the sizes of $callbacks and $rollbackCallbacks at each savepoint */
     private array $savepoints = [];
 
     public function __construct(Connection $connection, private readonly TransactionObserver $owner)
@@ -52,8 +52,10 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
             parent::commit(...$arguments);
             $this->rollbackCallbacks = [];
         } finally {
-            $this->runRollbackCallbacks();
+            $this->runRollbackCallbacks(); // None is left unless the commit has failed.
         }
+
+        // The data is committed, so every callback must run even if one throws.
         $error = null;
         foreach ($callbacks as $callback) {
             try {
@@ -74,13 +76,17 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         parent::rollBack(...$arguments);
     }
 
-    /** These statements are all that Doctrine tells a middleware about its nested transactions. */
+    /**
+     * Executes the statement, and tracks savepoints. Doctrine tells a middleware about nested transactions only through
+     * these statements.
+     */
     public function exec(string $sql, mixed ...$arguments): int
     {
         $rows = (int) parent::exec($sql, ...$arguments);
         if (preg_match('/^(ROLLBACK TO )?SAVEPOINT (\S+)$/i', $sql, $match)) {
             [, $isRollback, $name] = $match;
             if ($isRollback) {
+                // A rollback to an unknown savepoint keeps all callbacks.
                 [$commitCount, $rollbackCount] = $this->savepoints[$name] ?? [PHP_INT_MAX, PHP_INT_MAX];
                 $this->callbacks = array_slice($this->callbacks, 0, $commitCount);
                 $this->runRollbackCallbacks(first: $rollbackCount);
@@ -92,6 +98,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         return $rows;
     }
 
+    /** Removes and runs the rollback callbacks from the index $first on, the latest first. */
     private function runRollbackCallbacks(int $first = 0): void
     {
         foreach (array_reverse(array_splice($this->rollbackCallbacks, $first)) as $callback) {
@@ -99,7 +106,11 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         }
     }
 
-    /** @return list<\Closure> */
+    /**
+     * Marks the transaction as ended, and returns its commit callbacks without running them.
+     *
+     * @return list<\Closure>
+     */
     private function endTransaction(): array
     {
         $callbacks = $this->callbacks;

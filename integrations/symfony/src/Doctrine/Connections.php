@@ -23,7 +23,7 @@ final class Connections
     private array $ignored = [];
 
     /** @var array<string, bool> each connection's auto-commit mode before the first message */
-    private array $autoCommit = [];
+    private array $initialAutoCommit = [];
 
     private int $keptAliveAt = 0;
 
@@ -45,7 +45,7 @@ final class Connections
     /** Makes rollBack() leave the explicit transactions that are open now, such as the one that wraps a test. */
     public function ignoreOpenTransactions(): void
     {
-        $this->autoCommit = [];
+        $this->initialAutoCommit = [];
         foreach ($this->all() as $name => $db) {
             $this->ignored[$name] = $this->inExplicitTransaction($name, $db);
         }
@@ -62,6 +62,7 @@ final class Connections
         $ended = [];
         foreach ($this->all() as $name => $db) {
             $explicit = $this->inExplicitTransaction($name, $db);
+            // A transaction from before the worker started is left alone. Once it has ended, later ones are not.
             $this->ignored[$name] = $explicit && ($this->ignored[$name] ?? false);
             if ($this->ignored[$name]) {
                 continue;
@@ -70,13 +71,16 @@ final class Connections
             if ($explicit || (!$db->isAutoCommit() && $db->isTransactionActive())) {
                 $ended[$name] = $explicit;
             }
+            // The application may have begun the transaction directly on the PDO.
             $isUnknownToDoctrine = $explicit && $db->isConnected() && !$db->isTransactionActive();
             $native = $isUnknownToDoctrine ? $db->getNativeConnection() : null;
             try {
                 if ($native instanceof \PDO) {
                     $native->rollBack();
                 } elseif ($explicit && !$db->isConnected()) {
-                    $db->beginTransaction(); // Only a rollback clears the flag of setRollbackOnly().
+                    // The connection was lost during the transaction. Doctrine may still have the flag of
+                    // setRollbackOnly(), which only a rollback clears, so the loop below needs a transaction.
+                    $db->beginTransaction();
                 }
                 for ($level = $db->getTransactionNestingLevel(); $level > 0; $level--) {
                     $db->rollBack();
@@ -84,19 +88,25 @@ final class Connections
             } catch (Exception | \PDOException) {
                 $this->close($name, $db);
                 if ($isUnknownToDoctrine) {
-                    // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
+                    // There may have been no transaction: on PostgreSQL, PDO also reports one for a lost connection.
                     unset($ended[$name]);
                 }
             }
 
-            $this->autoCommit[$name] ??= $db->isAutoCommit();
-            if ($db->isAutoCommit() !== $this->autoCommit[$name]) {
-                $this->close($name, $db); // Otherwise, setAutoCommit() would commit.
-                $db->setAutoCommit($this->autoCommit[$name]);
-            }
+            $this->restoreAutoCommit($name, $db);
         }
 
         return $ended;
+    }
+
+    /** Remembers the connection's auto-commit mode at the first call, and restores it at later ones. */
+    private function restoreAutoCommit(string $name, Connection $db): void
+    {
+        $this->initialAutoCommit[$name] ??= $db->isAutoCommit();
+        if ($db->isAutoCommit() !== $this->initialAutoCommit[$name]) {
+            $this->close($name, $db); // Otherwise, setAutoCommit() would commit.
+            $db->setAutoCommit($this->initialAutoCommit[$name]);
+        }
     }
 
     /**
@@ -146,13 +156,14 @@ final class Connections
             return $db->getTransactionNestingLevel() > 1; // Doctrine begins the first level by itself.
         }
         if (!$db->isConnected()) {
-            // Doctrine forgets a transaction when it loses the connection.
+            // Doctrine forgets a transaction when it loses the connection, but the observer still knows that one began.
             return $this->observers[$name]->current !== null;
         }
         $native = $db->getNativeConnection();
 
-        // PDO also knows of transactions that Doctrine did not begin, and that MySQL has committed one because of a
-        // schema change.
+        // PDO is more accurate than Doctrine: it sees transactions that Doctrine did not begin, and MySQL's implicit
+        // commit at a schema change. But it always reports one if a test bundle has wrapped the whole connection in an
+        // outer transaction.
         return $native instanceof \PDO && !$this->observers[$name]->inOuterTransaction
             ? $native->inTransaction()
             : $db->isTransactionActive();

@@ -22,8 +22,8 @@ use Symfony\Component\Console\Event\ConsoleCommandEvent;
 final class SchemaCommands
 {
     /**
-     * Finds the schemas of stores by their tables, so it does not depend on the option `schema` or on which application
-     * uses them.
+     * Lists the schemas that contain a store, by a table that every store has. This also finds those of other
+     * applications, whatever their option `schema` is.
      */
     private const STORE_SCHEMAS = "SELECT schemaname FROM pg_tables WHERE tablename = 'jobqueue_commit_barrier'";
 
@@ -36,7 +36,7 @@ final class SchemaCommands
     private const DIFF = 'doctrine:migrations:diff';
     private const UPDATE = 'doctrine:schema:update';
 
-    /** The name of the running command, unless it ignores the existing schema. */
+    /** The name of the running command, or "" with --from-empty-schema, which does not read the database. */
     private string $command = '';
 
     public function onCommand(ConsoleCommandEvent $event): void
@@ -60,9 +60,11 @@ final class SchemaCommands
         $currentSchema = $db->fetchOne('SELECT current_schema()');
         if (in_array($currentSchema, $schemas, true)) {
             self::refuseToShadowPublic($db, $currentSchema);
-            // The command adds only the current schema to the target, so here "public" is missing as well.
+            // Doctrine adds the current schema to the target by itself. That is normally "public", but here it is the
+            // store's, so "public" has to be added too.
             $schemas[] = 'public';
         }
+        // doctrine:schema:update writes no down(), so it needs only the check above.
         if ($this->command !== self::DIFF) {
             return;
         }
@@ -76,8 +78,8 @@ final class SchemaCommands
     }
 
     /**
-     * By default, PostgreSQL prefers a schema that is named like the role to "public". If the store has created that
-     * schema, Doctrine would drop the application's tables and create them again there.
+     * Throws if the store's schema has replaced "public" as the current one. By default, PostgreSQL prefers a schema
+     * that is named like the role. Doctrine would then drop the application's tables and create them again there.
      */
     private static function refuseToShadowPublic(Connection $db, string $storeSchema): void
     {

@@ -17,6 +17,8 @@ use Symfony\Component\Messenger\Exception\TransportException;
 /**
  * Lets a transport use Doctrine's databases, and send messages inside or after their transactions.
  *
+ * A store is where jobqueue keeps its jobs, here a set of tables. A Queue object is a client of one store.
+ *
  * @internal
  */
 final class StoreConnections
@@ -51,15 +53,17 @@ final class StoreConnections
     }
 
     /**
-     * Returns a connection that is to the store's database now, or null. One with an open transaction is preferred.
+     * Returns a Doctrine connection that currently points at the store's database, or null. If several do, one with an
+     * open transaction is preferred.
      *
      * @param string|null $name the only connection to consider
      */
     public function find(Queue $store, ?string $name): ?Connection
     {
         $found = null;
-        foreach ($this->connections->all() as $other => $db) {
-            $isAllowed = $name === null || $name == $other;
+        foreach ($this->connections->all() as $candidateName => $db) {
+            // The comparison is loose because PHP turns a numeric name into an integer key.
+            $isAllowed = $name === null || $name == $candidateName;
             if (!$isAllowed || ($found && !self::inTransaction($db))) {
                 continue;
             }
@@ -78,7 +82,7 @@ final class StoreConnections
         foreach ($this->observers as $observer) {
             $connection = $observer->current?->get();
             if ($connection) {
-                // Another connection may still have an open transaction then.
+                // After this commit, the check is repeated, because another connection may still be in a transaction.
                 $connection->callbacks[] = fn() => $this->afterCommit($callback);
 
                 return;
@@ -98,7 +102,9 @@ final class StoreConnections
         }
     }
 
-    /** Does not connect. */
+    /**
+     * Returns whether a statement would run in a transaction, as it always does without auto-commit. Does not connect.
+     */
     public static function inTransaction(Connection $db): bool
     {
         $native = $db->isConnected() ? $db->getNativeConnection() : null;

@@ -17,7 +17,11 @@ final class StoreDsn
 {
     private const POSTGRES_PARAMETERS = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'sslcrl', 'gssencmode'];
 
-    /** The names of PDO's constants, whose values depend on the client library, and mysqli's parameters. */
+    /**
+     * Maps Doctrine's MySQL settings to parameters of the DSN. A lowercase key is a connection parameter. An uppercase
+     * key ends the name of a PDO constant in `driverOptions`, such as PDO::MYSQL_ATTR_SSL_CA. The constants are looked
+     * up by name, because their values depend on the client library.
+     */
     private const MYSQL_PARAMETERS = [
         'unix_socket' => 'socket',
         'ssl_ca' => 'ssl_ca',
@@ -29,7 +33,7 @@ final class StoreDsn
         'SSL_VERIFY_SERVER_CERT' => 'ssl_verify_cert',
     ];
 
-    /** Does not connect. Returns null if no store can use the database. */
+    /** Returns the DSN without connecting, or null for an unsupported driver or an SQLite database in memory. */
     public static function of(Connection $db): ?string
     {
         $params = $db->getParams();

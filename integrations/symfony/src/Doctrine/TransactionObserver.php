@@ -19,8 +19,10 @@ use Doctrine\DBAL\Driver\Middleware;
 final class TransactionObserver implements Middleware
 {
     /**
-     * @var \WeakReference<CommitCallbacks>|null set from begin to commit or rollback. It is empty if Doctrine has
-     *     closed the connection.
+     * The connection while it is in a transaction, and null otherwise. If the reference is set but get() returns null,
+     * Doctrine has closed the connection in the middle of a transaction.
+     *
+     * @var \WeakReference<CommitCallbacks>|null
      */
     public ?\WeakReference $current = null;
 
@@ -31,8 +33,8 @@ final class TransactionObserver implements Middleware
     public function __construct(private readonly \Closure $connection) {}
 
     /**
-     * Takes the write lock for a new transaction if the database is an SQLite file that contains a store. A transaction
-     * that reads first would fail with "database is locked" if a worker wrote in between.
+     * Takes the write lock for a new transaction if the database is an SQLite file that contains jobqueue's tables. A
+     * transaction that reads first would fail with "database is locked" if a worker wrote in between.
      */
     public function lockSqliteStore(mixed $native): void
     {
@@ -44,8 +46,8 @@ final class TransactionObserver implements Middleware
             try {
                 $native->exec('DELETE FROM jobqueue_queue WHERE 0'); // deletes nothing, but takes the lock
             } catch (\Exception) {
-                // There is no store, or the file is read-only or stays locked, which the transaction's first write
-                // reports.
+                // If the table does not exist, no lock is needed. If the file is read-only or stays locked, the
+                // transaction's first write reports that.
             }
         }
     }

@@ -18,7 +18,8 @@ use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
  * Serves the jobqueue transports with files when a developer's PHP lacks the extension. Messenger's own transports
  * would need a package and a table or server that the application may not have.
  *
- * The service exists only in dev and test. It does not depend on which PHP has compiled the container.
+ * The service exists only in dev and test. There it is registered even if the extension is loaded, because a PHP
+ * without the extension may use the same compiled container.
  *
  * @internal
  */
@@ -27,7 +28,7 @@ final class Fallback
     /** @var array<string, FileTransport> those that replace a jobqueue transport, by name */
     public array $transports = [];
 
-    /** @var list<array{FileTransport, Transport}> */
+    /** @var list<array{FileTransport, Transport}> the sources and destinations for moveMessages() */
     private array $moves = [];
 
     /** Holds the messages that last only as long as the kernel. */
@@ -44,6 +45,12 @@ final class Fallback
         (new Filesystem())->remove($this->temporaryDirectory ?? []);
     }
 
+    /**
+     * Returns the replacement for a jobqueue transport.
+     *
+     * @param bool $inMemory whether the DSN is "memory:", so that the messages must not outlast the kernel
+     * @param bool $afterCommit whether sending waits for the commit of Doctrine's open transactions
+     */
     public function createTransport(
         string $name,
         SerializerInterface $serializer,
@@ -62,7 +69,7 @@ final class Fallback
         );
     }
 
-    /** Makes moveMessages() move the files of this name to the transport. */
+    /** Registers the real transport $name, to which moveMessages() moves the messages that were saved as files. */
     public function addDestination(string $name, SerializerInterface $serializer, Transport $transport): void
     {
         if (!self::isInTest()) {
@@ -84,13 +91,18 @@ final class Fallback
         }
     }
 
-    /** A test starts without messages, as it does with a store in a database that is rolled back. */
+    /**
+     * Returns whether PHPUnit is running. Each test must start without messages, so it does not use the shared files.
+     */
     private static function isInTest(): bool
     {
         return class_exists(TestCase::class, autoload: false);
     }
 
-    /** Only the process that creates the directory gives the notice, so that requests do not repeat it. */
+    /**
+     * Creates the directory if necessary, and returns its path. Only the process that creates it warns about the
+     * missing extension, so that not every request does.
+     */
     private function createDirectory(): string
     {
         if (!is_dir($this->directory) && @mkdir($this->directory, recursive: true)) {

@@ -44,6 +44,7 @@ final class FileTransport implements TransportInterface, ListableReceiverInterfa
         $id = sprintf('%.6F-%s', $this->now() + $delay, bin2hex(random_bytes(2)));
         $content = serialize($this->serializer->encode($envelope->withoutAll(TransportMessageIdStamp::class)));
         $write = fn() => (new Filesystem())->dumpFile("$this->directory/$id", $content);
+        // A retry is written at once. Its original is about to be deleted, so a rollback must not discard it.
         if ($this->transactions && !$envelope->last(RedeliveryStamp::class)) {
             $this->transactions->afterCommit($write);
         } else {

@@ -39,7 +39,10 @@ final class ApplicationFiles
         );
     }
 
-    /** The container loads each service on first use. Clearing the cache or deleting a release removes its files. */
+    /**
+     * Returns whether the files of Symfony's compiled container still exist. It needs them to load each service on
+     * first use, but clearing the cache or deleting a release removes them.
+     */
     public function containerExists(): bool
     {
         return file_exists($this->containerFile);

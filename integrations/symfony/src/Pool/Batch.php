@@ -27,8 +27,11 @@ use Psr\Log\LoggerInterface;
  */
 final class Batch
 {
-    /** The pool cannot replace or pause a child while it collects messages. */
+    /** The longest time for collecting one batch, during which the pool cannot replace or pause this process. */
     private const MAX_SECONDS = 10;
+
+    /** A message that has crashed this often ends its batch. */
+    private const REPEATED_CRASHES = 2;
 
     private const POLL_MICROSECONDS = 100_000;
 
@@ -43,7 +46,12 @@ final class Batch
         private readonly LoggerInterface $logger,
     ) {}
 
-    /** Every message has an outcome afterwards, even if a transport throws. */
+    /**
+     * Fills and flushes the batch. Every message has an outcome afterwards, even if a transport throws.
+     *
+     * @param Job $job the job that the pool has delivered. Its timeout restarts for each message and for the flush.
+     * @param JobStamp $first the stamp of that job's message, which a batch handler holds
+     */
     public function complete(Job $job, JobStamp $first): void
     {
         $this->pending = [$first];
@@ -53,11 +61,14 @@ final class Batch
             } finally {
                 if ($this->pending && !$this->messenger->stopped) {
                     JobInternals::resetTimeout($job);
-                    $this->messenger->idle();
+                    $this->messenger->idle(); // An idle worker flushes its batch handlers.
                 }
             }
         } finally {
-            $this->release($this->pending, new MissingOutcome('The batch ended without an outcome for the message.'));
+            $this->releaseAllPending(
+                $this->pending,
+                new MissingOutcome('The batch ended without an outcome for the message.'),
+            );
         }
     }
 
@@ -68,20 +79,22 @@ final class Batch
         // A timeout in an ordinary handler concerns only its own message.
         $inOrdinaryHandler = $last && $last->handler && !$last->handler->getBatchHandler();
         $running = $inOrdinaryHandler ? [$last] : $this->pending;
-        $this->release($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
+        $this->releaseAllPending($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
     }
 
+    /** Handles further messages until the handlers hold none, no more arrive, or a limit is reached. */
     private function collect(Job $job): void
     {
         $start = microtime(true);
-        // Messages accumulate while messenger:consume sleeps, whereas the pool delivers the first one at once.
-        $wait = $this->settings->stopWhenEmpty ? 0 : $this->settings->sleep - $job->age();
+        // Under messenger:consume, messages accumulate for --sleep seconds. To get batches of a similar size, this
+        // waits for more until the first message is that old.
+        $waitSeconds = $this->settings->stopWhenEmpty ? 0 : $this->settings->sleep - $job->age();
         $remaining = ($this->settings->limit ?: PHP_INT_MAX) - 1;
         while ($remaining && $this->canGrow() && !$job->isStopping() && microtime(true) - $start < self::MAX_SECONDS) {
             JobInternals::resetTimeout($job);
             if ($this->handleNext()) {
                 $remaining--;
-            } elseif (microtime(true) - $start < $wait) {
+            } elseif (microtime(true) - $start < $waitSeconds) {
                 usleep(self::POLL_MICROSECONDS);
             } else {
                 return;
@@ -89,17 +102,22 @@ final class Batch
         }
     }
 
-    /** A crash counts for every message, so those that have crashed repeatedly must not be together again. */
+    /**
+     * Returns whether another message may join the batch. A crash counts against every message in a batch, so messages
+     * that have crashed repeatedly are kept apart. Otherwise one of them could make all fail permanently.
+     */
     private function canGrow(): bool
     {
-        return $this->pending && end($this->pending)->job?->crashes < 2 && !$this->messenger->stopped;
+        return $this->pending &&
+            end($this->pending)->job?->crashes < self::REPEATED_CRASHES &&
+            !$this->messenger->stopped;
     }
 
-    /** Returns false if no message is ready. */
+    /** Reserves one message and passes it to Messenger's worker. Returns false if none is ready. */
     private function handleNext(): bool
     {
         foreach ($this->transports as $name => $transport) {
-            // Only the pool can keep the ratio of weights.
+            // With --weights, the pool chooses between the transports, so a batch stays with that of its first message.
             if ($this->settings->weights && $transport !== $this->pending[0]->transport) {
                 continue;
             }
@@ -115,8 +133,12 @@ final class Batch
         return false;
     }
 
-    /** @param list<JobStamp> $failed those of the pending messages whose attempt fails with $cause */
-    private function release(array $failed, \Throwable $cause): void
+    /**
+     * Returns every pending message to its queue.
+     *
+     * @param list<JobStamp> $failed those of the pending messages whose attempt fails with $cause
+     */
+    private function releaseAllPending(array $failed, \Throwable $cause): void
     {
         foreach (array_splice($this->pending, 0) as $stamp) {
             $error = !$stamp->settled && in_array($stamp, $failed, true) ? $cause : null;

@@ -36,7 +36,10 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     /** The first exception from a listener of WorkerRunningEvent. It concerns no message, so Pool handles it. */
     public ?\Throwable $loopError = null;
 
-    /** Whether a message of the pool's current job has passed the rate limiter. */
+    /**
+     * Whether WorkerMessageReceivedEvent has occurred since Pool reset this for its current job. An exception before
+     * that event comes from the rate limiter or the transport, and is not the message's fault.
+     */
     public bool $received = false;
 
     /** Whether the listeners of WorkerStartedEvent have succeeded. */
@@ -91,21 +94,25 @@ final class IsolatingDispatcher implements EventDispatcherInterface
             return;
         }
 
+        // Two of Messenger's listeners send a copy of the message: for a retry, and to the failure transport. Only a
+        // message from a jobqueue transport has a JobStamp, which is `settled` if its retry is stored already.
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        $sendsRetry = $listener instanceof SendFailedMessageForRetryListener && !$stamp?->settled;
-        $sendsFailure = $listener instanceof SendFailedMessageToFailureTransportListener;
-        if (!$sendsRetry && !$sendsFailure) {
+        $retrySendFailed = $listener instanceof SendFailedMessageForRetryListener && !$stamp?->settled;
+        $failureSendFailed = $listener instanceof SendFailedMessageToFailureTransportListener;
+        if (!$retrySendFailed && !$failureSendFailed) {
             return;
         }
 
-        // Messenger could not send its copy. Only a jobqueue transport can keep the original as a dead (failed) job.
-        if (!$stamp || ($sendsRetry && $event->willRetry())) {
+        // There is no copy, so the original must stay. If it has failed for good, a jobqueue transport keeps it as a
+        // failed job. In every other case it is delivered again.
+        if (!$stamp || ($retrySendFailed && $event->willRetry())) {
             $this->keepForRedelivery($event, $e);
         } else {
             $stamp->failure = $event->getThrowable();
         }
     }
 
+    /** Keeps Inbox from acknowledging the message, and makes SteppedWorker throw $e at the end of the turn. */
     private function keepForRedelivery(WorkerMessageFailedEvent $event, \Throwable $e): void
     {
         $this->retryError = $e;

@@ -35,12 +35,14 @@ final class PollStore
         (new Filesystem())->mkdir($this->directory, 0700);
         $this->queue = new Queue("sqlite:$this->directory/poll.db?synchronous=normal", [
             'queue' => self::NAME,
-            'maxCrashes' => 0,
+            'maxCrashes' => 0, // unlimited, because polling must continue after any number of crashes
         ]);
         $this->queue->push(self::NAME);
     }
 
-    /** Does nothing in a forked child, whose master still needs the store. */
+    /**
+     * Deletes the temporary queue. Does nothing in a forked child, because its parent process still needs the queue.
+     */
     public function remove(): void
     {
         if ($this->ownerPid === posix_getpid()) {

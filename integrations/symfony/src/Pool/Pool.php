@@ -29,8 +29,14 @@ use Symfony\Component\Messenger\Exception\TransportException;
  * its process ended, or if Messenger could not finish it, for example because the store was down when it sent the
  * retry.
  *
- * A turn is one iteration of the loop of Messenger's worker (see SteppedWorker). A pool without jobqueue transports
- * polls one transport of another kind (see PollStore).
+ * A turn is one iteration of the loop of Messenger's worker (see SteppedWorker). A store is the database or Redis
+ * server that holds jobqueue's queues.
+ *
+ * There are two kinds of pool:
+ *
+ * - Normally, each job is one message from a jobqueue transport.
+ * - A polling pool consumes one transport that is not jobqueue's, and $transports is empty. It has a private store
+ *   with a single job, each run of which polls that transport (see PollStore).
  *
  * @internal
  */
@@ -53,17 +59,18 @@ final class Pool
     /** When the application was booted, which for a forked child happened in the master. */
     private readonly float $startedAt;
 
-    /** @var array<int> the restart version of each of the other stores when this pool first reached it */
+    /** @var array<int> for each of $otherStores, the first value read of a counter that each restart request raises */
     private array $restartVersions = [];
 
     /** Whether this child has had no message since the pool last called beforeNextJob(). */
-    private bool $waiting = false;
+    private bool $isIdle = false;
 
     /**
      * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty
      *     to poll (see PollStore).
      * @param array<string, mixed> $options options of JobQueue\Worker
-     * @param array<Queue> $otherStores those whose restart requests a polling pool obeys, because none reaches its own
+     * @param array<Queue> $otherStores the application's stores, in which a polling pool looks for restart requests,
+     *     because no command writes them to its private store
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
@@ -86,6 +93,7 @@ final class Pool
             $this->pollStore = new PollStore();
             $store = $this->pollStore->queue;
         }
+        // Tries are unlimited (0), because Messenger's retry strategy decides when to give up.
         $this->native = new NativeWorker(
             $store,
             // @phpstan-ignore argument.type (the extension validates the options)
@@ -118,12 +126,12 @@ final class Pool
                 fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data),
             )
             ->run(array_column($this->transports, 'queue'));
+        // If the store has caused the failure, a query through the transport repeats the error with Symfony's remedy,
+        // such as messenger:setup-transports. The count itself is not needed.
         if ($status !== 0 && $this->transports) {
             try {
                 array_values($this->transports)[0]->getMessageCount();
             } catch (TransportException $e) {
-                // The transport names Symfony's remedy, such as messenger:setup-transports. The library's own message
-                // cannot.
                 $this->logger->error('The jobqueue store failed: {message}', ['message' => $e->getMessage()]);
             }
         }
@@ -133,7 +141,9 @@ final class Pool
 
     private function startChild(): void
     {
-        $this->pollStore?->remove(); // A child that was not forked has created one, but gets its jobs from the master.
+        // With --no-preload, a child boots the application itself, and so has created a PollStore of its own. That one
+        // is unused, because jobs come from the master.
+        $this->pollStore?->remove();
         try {
             if ($this->restartRequested()) {
                 $this->messenger->worker->stop();
@@ -156,10 +166,12 @@ final class Pool
 
             return false;
         }
-        // After a failure, an idle turn shows whether the listeners also fail without a message.
+        // An idle turn dispatches WorkerRunningEvent without a message, as an idle messenger:consume does. It also
+        // tests the listeners of that event: whether one that threw after the last message ($error) keeps failing, and
+        // whether an `outage`, which backOff() has begun in any child, is over.
         $error = $this->messenger->takeLoopError();
-        $needsIdleTurn = ($this->waiting && $this->transports) || $error || isset($event->data['outage']);
-        $this->waiting = true;
+        $needsIdleTurn = ($this->isIdle && $this->transports) || $error || isset($event->data['outage']);
+        $this->isIdle = true;
         try {
             if ($needsIdleTurn && !$this->messenger->stopped) {
                 $this->runTurn($this->messenger->idle(...));
@@ -180,7 +192,10 @@ final class Pool
         return !$this->messenger->stopped;
     }
 
-    /** Handles an error that concerns no message, such as an outage of a cache or a lock store. */
+    /**
+     * Makes this child wait before it takes another job, after an error that concerns no message, such as an outage of
+     * a cache. The error is logged once per outage for the whole pool.
+     */
     private function backOff(\Throwable $e): void
     {
         if (WorkerInternals::backOff($this->native, $e)) {
@@ -195,8 +210,9 @@ final class Pool
     /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
     private function handleJob(Job $job): mixed
     {
-        JobInternals::onInterrupt($job, $this->interrupt(...));
-        $this->waiting = $this->messenger->events->received = false;
+        JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
+        $this->isIdle = false;
+        $this->messenger->events->received = false; // becomes true when Messenger begins to handle a message
         if (!$this->transports) {
             if ($this->restartRequestedInOtherStores()) {
                 $this->native->restart();
@@ -210,12 +226,14 @@ final class Pool
         $transport = $this->transports[$name];
         try {
             $envelope = $transport->receive($job);
+            // receive() has already failed a job that it cannot decode.
             if (!$envelope) {
                 return null;
             }
             $stamp = Transport::stampOf($envelope);
             $stamp->inPool = true;
             $this->runTurn(fn() => $this->messenger->handle($name, $envelope));
+            // A message that has no outcome yet is held by a batch handler.
             if (!$stamp->settled) {
                 $this->runTurn(fn() => $this->batch->complete($job, $stamp));
             }
@@ -223,7 +241,9 @@ final class Pool
             return $stamp->result;
         } catch (\Throwable $e) {
             if (isset($stamp) && !$this->messenger->events->received) {
-                $this->backOff($e); // The rate limiter has failed.
+                // The message was decoded, but Messenger did not begin to handle it. Only the rate limiter runs in
+                // between, so the message returns to its queue without a failure.
+                $this->backOff($e);
                 $job->release(0);
 
                 return null;
@@ -238,8 +258,11 @@ final class Pool
         }
     }
 
-    /** Ends the process without unwinding, so that no catch block, finally block or destructor commits partial work. */
-    private function interrupt(bool $timedOut): void
+    /**
+     * Runs when the pool interrupts a handler, for example at its timeout. It kills this process, so that no catch
+     * block, finally block or destructor commits partial work.
+     */
+    private function releaseBatchAndKill(bool $timedOut): void
     {
         try {
             $this->batch->interrupt($timedOut);
@@ -248,6 +271,10 @@ final class Pool
         }
     }
 
+    /**
+     * Runs the single job of a polling pool: polls the transport once, and releases the job to schedule the next poll.
+     * Without that release the job is done, which ends a pool with --stop-when-empty.
+     */
     private function poll(Job $job): void
     {
         try {
@@ -258,7 +285,8 @@ final class Pool
                 }
             });
         } catch (\Throwable $e) {
-            if (!$this->messenger->events->received && !($e instanceof MessageDecodingFailedException)) {
+            $concernsMessage = $this->messenger->events->received || $e instanceof MessageDecodingFailedException;
+            if (!$concernsMessage) {
                 $this->backOff($e);
                 if ($this->settings->stopWhenEmpty) {
                     $this->native->stop(1);
@@ -307,11 +335,16 @@ final class Pool
             ->get() > $this->startedAt;
     }
 
+    /** Returns whether one of $otherStores has had a restart request since this method first read it. */
     private function restartRequestedInOtherStores(): bool
     {
         foreach ($this->otherStores as $key => $store) {
             $version = QueueInternals::restartVersion($store, StopWorkersListener::WORKER_NAME);
-            if ($version >= 0 && $version > ($this->restartVersions[$key] ??= $version)) {
+            if ($version < 0) {
+                continue; // The store is unavailable.
+            }
+            $this->restartVersions[$key] ??= $version;
+            if ($version > $this->restartVersions[$key]) {
                 return true;
             }
         }

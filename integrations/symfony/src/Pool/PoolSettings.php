@@ -10,15 +10,20 @@ use Symfony\Component\Console\Exception\InvalidOptionException;
 /**
  * The settings of one pool: the options of jobqueue:work, and the keys of a pool in the configuration.
  *
+ * A pool is a master process and the children that handle its messages. WorkCommand describes each option. Durations
+ * are in seconds, and a limit of 0 is unlimited.
+ *
  * @internal
  */
 final class PoolSettings
 {
     /**
      * @param non-empty-list<string> $transports names, highest priority first
-     * @param list<int>|string|null $weights
-     * @param 'pool'|'command' $recycleScope what exits at $limit and $timeLimit
-     * @param bool $polls whether the transport is of another kind, so that a job is a poll and not a message
+     * @param list<int>|string|null $weights the ratio in which the transports are served, such as [3, 1] or "3,1"
+     * @param string|int $memoryLimit the growth in bytes after which a child is replaced between messages
+     * @param int $maxMemory the megabytes at which a running handler is killed
+     * @param 'pool'|'command' $recycleScope whether $limit and $timeLimit restart this pool or end the whole command
+     * @param bool $polls whether the pool consumes a transport that is not jobqueue's (see PollStore)
      */
     public function __construct(
         public readonly array $transports,
@@ -71,6 +76,7 @@ final class PoolSettings
         [, $amount, $unit] = $memory;
         $megabytes = (int) ceil(((float) $amount * ini_parse_quantity("1$unit")) / (1 << 20));
 
+        // Null leaves an option at the extension's default.
         return array_filter(
             [
                 'processes' => $this->processes,
@@ -78,6 +84,7 @@ final class PoolSettings
                 'scaleDownAfter' => $this->scaleDownAfter,
                 'weights' => $this->weights ?: null,
                 'timeout' => $this->timeout,
+                // A polling pool would count polls, so WorkCommand counts its messages with a listener instead.
                 'recycleJobs' => $this->polls ? 0 : $this->limit,
                 'recycleTime' => $this->timeLimit,
                 'recycleScope' => $this->recycleScope,
@@ -92,6 +99,7 @@ final class PoolSettings
                 'prefetch' => $this->prefetch ? null : 0,
                 'readyFile' => $this->readyFile,
                 'rollingRestart' => $this->rollingRestart,
+                // messenger:stop-workers finds the pool by this name.
                 'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,
             ],
             static fn(mixed $value) => $value !== null,

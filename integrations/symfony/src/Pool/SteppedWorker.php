@@ -14,8 +14,8 @@ use Symfony\Component\Messenger\Worker;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 
 /**
- * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process the pool owns the main
- * loop.
+ * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process of jobqueue:work the
+ * extension owns the main loop. The worker reads from an Inbox in place of each transport.
  *
  * Messenger has no public method that handles one message. A copy of its private ones would differ from
  * messenger:consume in its events, retries and rate limits with every release. Each turn therefore calls Worker::run()
@@ -61,14 +61,18 @@ final class SteppedWorker
         $this->turn(null);
     }
 
-    /** @throws \Throwable if Messenger has neither finished the message nor sent it for a retry */
+    /**
+     * Passes one message through the worker, as if it had come from that transport.
+     *
+     * @throws \Throwable if Messenger has neither finished the message nor sent it for a retry
+     */
     public function handle(string $transportName, Envelope $envelope): void
     {
         $this->turn([$transportName => fn() => [$envelope]]);
     }
 
     /**
-     * Handles what a transport of another kind has now, and returns whether it had anything.
+     * Handles the ready messages of a transport that is not jobqueue's, and returns whether there were any.
      *
      * @throws \Throwable if the transport fails, or as handle() does
      */
@@ -78,7 +82,7 @@ final class SteppedWorker
         $source = function (ReceiverInterface $transport) use (&$received): \Generator {
             foreach ($transport->get() as $envelope) {
                 $received = true;
-                $this->bus->failure = null;
+                $this->bus->failure = null; // A listener's error for the previous message must not fail this one.
                 yield $envelope;
             }
         };
@@ -112,8 +116,12 @@ final class SteppedWorker
     }
 
     /**
-     * @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name; null ends
-     *     the turn at the first poll
+     * Runs one turn.
+     *
+     * @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name, the
+     *     function that supplies its messages. Other transports appear empty, so [] makes the worker idle. Null ends
+     *     the turn at the first poll, so that the worker only starts or stops.
+     * @throws \Throwable the error that kept Messenger from sending a message for its retry
      */
     private function turn(?array $sources): void
     {

@@ -14,8 +14,11 @@ use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 use Symfony\Component\Console\Style\SymfonyStyle;
 
 /**
- * Sends messenger:stop-workers through the stores to the pools with --rolling-restart. Messenger's own signal is a
- * cache entry, which a pool reads only when a child is free, and which a new release may keep in another directory.
+ * Makes messenger:stop-workers reach `jobqueue:work --rolling-restart`, by also writing a restart request to the store
+ * (database or Redis server) of each transport.
+ *
+ * Messenger's own signal, a cache entry, is not enough. A pool of worker processes reads it only when one of them is
+ * free, and a new release may keep its cache in another directory.
  *
  * @internal
  */
@@ -41,7 +44,8 @@ final class StopWorkersListener
                     $transport->store->restartWorkers(name: self::WORKER_NAME);
                 }
             } catch (NotFound) {
-                // No such pool takes jobs from this store. The request is stored for those that poll it.
+                // No such pool is registered in this store. The request is saved anyway, and the pools that consume
+                // transports other than jobqueue's read it there.
             } catch (QueueException $e) {
                 (new SymfonyStyle($event->getInput(), $event->getOutput()))
                     ->getErrorStyle()

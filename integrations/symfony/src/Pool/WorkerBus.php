@@ -30,10 +30,11 @@ final class WorkerBus implements MessageBusInterface
             return $this->failure ? throw $this->failure : $this->bus->dispatch($envelope, [], ...$arguments);
         }
         try {
-            // A batch cannot outlast the job in which it was collected, so the handler may not postpone the flush.
+            // The child must finish all held messages before its next job, so the handler may not postpone the flush.
             return $this->bus->dispatch($envelope->with(new FlushBatchHandlersStamp(force: true)), [], ...$arguments);
         } catch (\Throwable $e) {
-            // Messenger would retry the last message with a HandledStamp, so that the retry skips the handler.
+            // If this threw, Messenger would retry the last message with a HandledStamp, and so skip the handler.
+            // Instead, Batch fails the messages that have no outcome.
             $this->logger->error('A batch handler failed: {error}', ['error' => $e->getMessage(), 'exception' => $e]);
 
             return $envelope;

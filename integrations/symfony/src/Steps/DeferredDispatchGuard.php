@@ -12,8 +12,8 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\DispatchAfterCurrentBusStamp;
 
 /**
- * Refuses DispatchAfterCurrentBusStamp inside a step. Messenger drops such a message if the handler fails later, and
- * the stored step would not dispatch it again.
+ * Refuses DispatchAfterCurrentBusStamp inside Steps::step(). Messenger drops such a message if the handler fails later.
+ * The retry would skip the finished step, so the message would never be sent.
  *
  * @internal
  */
@@ -24,6 +24,7 @@ final class DeferredDispatchGuard implements MiddlewareInterface
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         if ($envelope->last(ChildStamp::class)) {
+            // Steps::call() sends this message itself, and needs it to pass through the middleware now.
             $envelope = $envelope->withoutAll(DispatchAfterCurrentBusStamp::class);
         } elseif ($this->current->step !== null && $envelope->last(DispatchAfterCurrentBusStamp::class)) {
             throw new UnrecoverableMessageHandlingException(

@@ -32,6 +32,8 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
  * example in Steps::sleep() or after throwing Throttled. A suspended message returns to the store without using a
  * retry, and its handler runs again later. It is also suspended to run its undos, the functions that reverse steps.
  *
+ * A step is a part of a handler whose result is stored with the job. A dead job has failed permanently.
+ *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
  *
@@ -48,7 +50,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
     public ?Envelope $innermost = null;
 
-    /** The steps of that message, if it has no job and has used one. */
+    /** Runs the steps of $innermost directly if no job can store them, as on sync://. Null until its first step. */
     public ?InPlaceSteps $inPlace = null;
 
     public function __construct(
@@ -72,9 +74,10 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if (!$isNewDelivery) {
             return $stack->next()->handle($envelope, $stack);
         }
+        // This stamp marks a copy from a failure transport. The original job has the steps, so it is retried instead.
         $dead = $envelope->last(DeadJobStamp::class);
         if ($dead) {
-            $this->requeue($dead);
+            $this->requeueOriginal($dead);
 
             return $envelope;
         }
@@ -83,7 +86,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         }
         $this->envelope = $envelope;
         try {
-            return $this->run($envelope, $stack, $stamp, $stamp->job);
+            return $this->handleOrSuspend($envelope, $stack, $stamp, $stamp->job);
         } finally {
             $this->envelope = null;
         }
@@ -91,11 +94,16 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
     public function flush(bool $force, mixed ...$arguments): void {}
 
-    private function run(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
+    /**
+     * Calls the handlers. If one has to wait, this returns the job to the store, and stamps the envelope so that
+     * Messenger neither acknowledges nor retries it.
+     */
+    private function handleOrSuspend(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
     {
         $levels = $this->connections->nestingLevels();
-        // The job owns the callback. A reference back to it would delay the end of the lease of an abandoned envelope.
-        JobInternals::guardSteps($job, fn(string $step) => $this->guard($step, $levels));
+        // The callback must not capture $job or $stamp. That reference cycle would keep the job reserved after its
+        // envelope has been dropped.
+        JobInternals::guardSteps($job, fn(string $step) => $this->assertStepAllowed($step, $levels));
 
         $throttled = null;
         try {
@@ -104,7 +112,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
             $errors = $e instanceof HandlerFailedException ? $e->getWrappedExceptions(recursive: true) : [$e];
             $throttled = current(array_filter($errors, static fn($error) => $error instanceof Throttled)) ?: null;
-            if (!$throttled && !$job->isSuspended() && !self::suspendIfCancelled($stamp, $job, $e)) {
+            $continuesLater = $throttled || $job->isSuspended() || self::suspendIfCancelled($stamp, $job, $e);
+            if (!$continuesLater) {
                 throw $e;
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
@@ -119,9 +128,11 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
         $isSuspended = $job->isSuspended();
         if ($isSuspended || !$throttled) {
-            // A handler that has returned without reaching its undo must not count as successful.
-            self::checkUndos($isSuspended ? $result : $envelope, $stamp, $job);
+            // If this throws although the handler has returned normally, a retry must not skip that handler. It
+            // therefore gets the original envelope, which lacks the new HandledStamp.
+            self::failIfUndosEnded($isSuspended ? $result : $envelope, $stamp, $job);
         }
+        // The job is asked again, because the call above may have suspended it.
         if (!$throttled && !$job->isSuspended() && !$stamp->endsCancelled) {
             return $result;
         }
@@ -135,10 +146,14 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
     }
 
-    /** The failure of a cancelled message is reported after its undos. */
+    /**
+     * Suspends a failed job that has been cancelled and has undos to run, and returns whether it did. Messenger then
+     * sees the failure only after the undos.
+     */
     private static function suspendIfCancelled(JobStamp $stamp, Job $job, \Throwable $error): bool
     {
-        // Job::isCancelled() may be a second behind, so the store is asked if this run has reached an undo.
+        // Job::isCancelled() may be a second out of date, so the store is asked if this run has declared an undo.
+        // Otherwise only an earlier delivery can have left undos. `fence` counts the deliveries.
         $wasDeliveredBefore = $job->fence > 1;
         $isCancelled = $stamp->hasUndos
             ? $stamp->transport->isCancelled($job->id)
@@ -148,10 +163,13 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     }
 
     /**
-     * Fails the message if its undos have ended. A dead job that was cancelled has been reported already. It is settled
-     * like a suspended one instead, and becomes dead all the same.
+     * Fails the message without a retry if its undos have finished, or one of them has failed for good. It may instead
+     * suspend the job, to undo a step whose failure the handler has caught.
+     *
+     * A job that was dead before it was cancelled must not be reported to Messenger a second time. For it, this only
+     * sets `endsCancelled`. The caller then releases the job, and the extension makes it dead again.
      */
-    private static function checkUndos(Envelope $envelope, JobStamp $stamp, Job $job): void
+    private static function failIfUndosEnded(Envelope $envelope, JobStamp $stamp, Job $job): void
     {
         try {
             JobInternals::checkUndos($job);
@@ -175,7 +193,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
      *
      * @param array<string, int> $levels each Doctrine connection's transaction nesting level before the handlers
      */
-    private function guard(string $step, array $levels): void
+    private function assertStepAllowed(string $step, array $levels): void
     {
         $stamp = $this->envelope?->last(JobStamp::class);
         if ($stamp?->failedWith) {
@@ -206,7 +224,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         }
     }
 
-    private function requeue(DeadJobStamp $dead): void
+    private function requeueOriginal(DeadJobStamp $dead): void
     {
         $transport = $this->transports->find($dead->transportName);
         if (!$transport) {

@@ -31,7 +31,7 @@ use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
  */
 final class StepRetries
 {
-    /** Bounds the crashes of a step whose strategy never gives up. */
+    /** The most tries that forInterruptions() allows, even if the strategy never gives up. */
     private const MAX_TRIES = 100;
 
     private const MAX_DELAY_SECONDS = 86400;
@@ -48,7 +48,8 @@ final class StepRetries
     ) {}
 
     /**
-     * Asks the strategy in advance about timeouts and crashes, because no PHP code runs when they happen.
+     * Returns the retry options for a step that times out or crashes. No PHP code can ask the strategy then, so this
+     * asks it in advance about each retry, until it refuses one.
      *
      * @return array{int, list<int|float>|int} the tries, and the backoff in seconds
      */
@@ -71,10 +72,11 @@ final class StepRetries
     }
 
     /**
-     * Decides whether the step is retried, and returns the exception for Job::step().
+     * Handles an exception from a step: rolls back open transactions, reports the error, and tells the extension
+     * whether to retry. Returns what the step must throw: $error, or a RetryAfter that wraps it to set the delay.
      *
-     * @param int|null $tries the step's own, which replace those of the strategy
-     * @param bool $hasBackoff whether Job::step() has the step's own backoff
+     * @param int|null $tries the argument of Steps::step(); 0 is unlimited, and null asks the strategy
+     * @param bool $hasBackoff whether Steps::step() was given a backoff, which replaces the strategy's delays
      */
     public function decide(Envelope $envelope, Step $step, \Throwable $error, ?int $tries, bool $hasBackoff): \Throwable
     {

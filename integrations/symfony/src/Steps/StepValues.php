@@ -23,15 +23,21 @@ final class StepValues
     private const OBJECT = 'symfony:object';
     private const UNSTORED = 'symfony:unstored';
 
-    /** Marks an array of the application that has one of these keys, so that outside data is never unserialized. */
+    /**
+     * Wraps an application's array that has a key starting with "symfony:". Otherwise untrusted data could pose as an
+     * OBJECT and be unserialized.
+     */
     private const ESCAPED = 'symfony:array';
 
-    /** The Serializer component would call their getters, which return the request's headers and the environment. */
+    /**
+     * Classes that are never stored. The Serializer component would call their getters, which expose secrets in the
+     * request's headers or the environment.
+     */
     private const REFUSED = ['Symfony\Contracts\HttpClient\ResponseInterface', 'Symfony\Component\Process\Process'];
 
     public function __construct(private readonly SerializerInterface $serializer) {}
 
-    /** Never throws, because the step has succeeded. */
+    /** Returns the form to store. It never throws, because that would repeat a step that has succeeded. */
     public function pack(mixed $value): mixed
     {
         if (is_array($value)) {
@@ -54,6 +60,7 @@ final class StepValues
         }
     }
 
+    /** Reverses pack(). A value that was not stored becomes an UnstoredResult, which throws when it is used. */
     public function unpack(string $step, mixed $value): mixed
     {
         if (!is_array($value)) {

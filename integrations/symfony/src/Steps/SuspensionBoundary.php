@@ -31,31 +31,37 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
  */
 final class SuspensionBoundary implements MiddlewareInterface
 {
+    /** @param StepMiddleware $current holds the state of the message that is being handled, for the service Steps */
     public function __construct(private readonly StepMiddleware $current) {}
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        // A handler may dispatch another message, which is handled inside this call.
+        // A handler may dispatch another message synchronously, so the state of the outer message is restored below.
         $outer = $this->current->innermost;
         $this->current->innermost = $envelope;
         $outerSteps = $this->current->inPlace;
         $this->current->inPlace = null;
         try {
             $isWorkersMessage = $stamp && $stamp === $this->current->envelope?->last(JobStamp::class);
+            // `handler` is set if a running handler has dispatched its own envelope again. $stack->next() takes
+            // handle_message off the stack, so the handlers are not called a second time below.
             if ($isWorkersMessage && !$stamp->handler) {
                 $envelope = self::callHandlers($envelope, $stack->next(), $stamp);
             }
 
-            return $this->handleInPlace($envelope, $stack);
+            return $this->callRemainingStack($envelope, $stack);
         } finally {
             $this->current->innermost = $outer;
             $this->current->inPlace = $outerSteps;
         }
     }
 
-    /** Calls the rest of the stack, which includes the handlers of a message that has no job. */
-    private function handleInPlace(Envelope $envelope, StackInterface $stack): Envelope
+    /**
+     * Calls the rest of the stack. For a message without a job, as on sync://, that includes its handlers. Their steps
+     * run directly (`inPlace`) and cannot suspend, so if a handler gives up, its undos run here at once.
+     */
+    private function callRemainingStack(Envelope $envelope, StackInterface $stack): Envelope
     {
         try {
             $result = $stack->next()->handle($envelope, $stack);
@@ -73,6 +79,11 @@ final class SuspensionBoundary implements MiddlewareInterface
         }
     }
 
+    /**
+     * Calls each handler until it returns, throws or is suspended. Returns the envelope with their HandledStamps.
+     *
+     * @throws HandlerFailedException with the errors of all handlers, as handle_message would
+     */
     private static function callHandlers(
         Envelope $envelope,
         MiddlewareInterface $handleMessage,
@@ -80,6 +91,7 @@ final class SuspensionBoundary implements MiddlewareInterface
     ): Envelope {
         $errors = [];
         do {
+            // HandlerTracker now gives handle_message one handler, and sets `handler` and `nextHandlers` on the stamp.
             $stamp->takesOneHandler = true;
             try {
                 if ($stamp->job) {
@@ -89,7 +101,8 @@ final class SuspensionBoundary implements MiddlewareInterface
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
-                    // A retry would only replay the stored failure, or read the same ciphertext.
+                    // Two errors would recur in every retry: the stored final failure of a step, and a Secret that
+                    // cannot be decrypted.
                     $isFinalStepError = $handler === $stamp->stepHandler && $error instanceof NotRetryable;
                     if ($isFinalStepError || $error instanceof InvalidSecret) {
                         $error = new UnrecoverableMessageHandlingException(
@@ -101,6 +114,7 @@ final class SuspensionBoundary implements MiddlewareInterface
                     $errors[$handler] = $error;
                 }
             }
+            // The error of Steps::fail() belongs to the handler that called it, even if that has run no step.
             if ($stamp->failedWith) {
                 $stamp->stepHandler ??= $stamp->handler?->getName();
             }
