@@ -114,7 +114,9 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     jobq__parent_watch_after(txn, summary->id, 0);
 }
 
-static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
+/* Returns the parent's group if that is ordered (its jobs run strictly one at a time), or else
+ * "". */
+static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
 {
     jobq_slice held = jobq__slice_text("");
     jobq_batch found = {0};
@@ -141,7 +143,7 @@ static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
 static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group, chunk *current)
 {
     if (!current->ordered_group.p)
-        current->ordered_group = read_held_group(txn, parent);
+        current->ordered_group = read_ordered_group(txn, parent);
     if (!txn->error && jobq__slice_equal(group, current->ordered_group))
         jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
                                             "job \"%s\" cannot call a child job in its own ordered "
