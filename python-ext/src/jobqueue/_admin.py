@@ -1,5 +1,18 @@
 # SPDX-License-Identifier: MIT
-"""The administrative methods of Queue. Each runs the library's operation of the same name."""
+"""The administrative methods of Queue. Each runs the C library's operation of the same name.
+
+The descriptions use these terms:
+
+    store     the database that holds the jobs
+    reserved  taken by a worker for a limited time, its lease; the job may not have started yet
+    blocked   due, but held back by a limit, a pause or the fair sharing between groups
+    dead      failed permanently or cancelled, and kept so that it can be retried
+    group     a name, such as a customer's, that jobs share for limits and fairness
+    flow      a chain, batch or graph of jobs, which are its members
+    step      a named part of a handler whose result is stored, so that a retry skips it
+    undo      a function that reverses a step; it is pending while it may still have to run
+    signal    a named value that is sent to a job, which can wait for it
+"""
 # mypy: no-warn-return-any
 from __future__ import annotations
 
@@ -29,7 +42,7 @@ class Filter(TypedDict, total=False):
     larger_than: int | None
 
 
-def _values(filter: Filter) -> list[object]:
+def _filter_values(filter: Filter) -> list[object]:
     """Returns the filter's values in the order of an operation's parameters."""
     keys = Filter.__annotations__
     for key in filter.keys() - keys:
@@ -49,6 +62,7 @@ class AdminMethods(_core.Queue):
         self._administer("ping")
 
     def _advance_time(self, seconds: Seconds) -> None:
+        """Moves the clock of the memory store forward, for JobTester.advance()."""
         self._administer("advance_time", seconds)
 
     def doctor(self) -> list[dict[str, str | None]]:
@@ -129,7 +143,7 @@ class AdminMethods(_core.Queue):
         self._administer("resume", queue, group, name, tag, arg)
 
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
-        """Lists the pauses of some jobs.
+        """Lists the pauses that apply to a group, name, tag or arg instead of a whole queue.
 
         Each is a dict of queue, group, name, tag, arg, until, set_by, set_at and note.
         """
@@ -177,7 +191,7 @@ class AdminMethods(_core.Queue):
 
         state may also be "waiting" (ready, delayed or blocked), "retrying" (waiting after a failed
         attempt) or "any". "done" includes recently completed jobs that were not retained, which
-        have no payload. "dead" leaves out cancelled jobs unless there is a reason.
+        have no payload. "dead" leaves out cancelled jobs unless `reason` is given.
 
         name, tag, arg, group and reason (why it is dead, or "any") match exactly. search finds
         whole words, such as an email address, in any stored field, ignoring the case of ASCII
@@ -189,7 +203,7 @@ class AdminMethods(_core.Queue):
         For the next page, pass the last job's cursor as `after`. The call may read all jobs of the
         selected queues and states.
         """
-        return self._administer("jobs", queue, state, limit, after, *_values(filter))
+        return self._administer("jobs", queue, state, limit, after, *_filter_values(filter))
 
     def cancel(
         self,
@@ -217,7 +231,9 @@ class AdminMethods(_core.Queue):
         have started, and raises ActionIncomplete if some remain.
         """
         ids = [ids] if isinstance(ids, str) else ids
-        return self._administer("cancel", ids, queue, state, *_values(filter), all, dry_run, hard)
+        return self._administer(
+            "cancel", ids, queue, state, *_filter_values(filter), all, dry_run, hard
+        )
 
     def retry(
         self,
@@ -249,7 +265,7 @@ class AdminMethods(_core.Queue):
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
-            "retry", ids, queue, state, *_values(filter), all, dry_run, fresh, step
+            "retry", ids, queue, state, *_filter_values(filter), all, dry_run, fresh, step
         )
 
     def forget(
@@ -276,7 +292,7 @@ class AdminMethods(_core.Queue):
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
-            "forget", ids, queue, state, *_values(filter), all, dry_run, without_undo
+            "forget", ids, queue, state, *_filter_values(filter), all, dry_run, without_undo
         )
 
     # ---- limits ------------------------------------------------------------------------------
@@ -328,10 +344,11 @@ class AdminMethods(_core.Queue):
     def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each limit of one queue or of all queues.
 
-        Its keys are queue, group, name, tag, arg, concurrency, rate, per, weight, ordered (or None),
-        and concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
-        key unreadable is True if the limit is damaged or was written by a later version.
-        set_by, set_at and note say who set it, when and why.
+        The keys queue, group, name, tag, arg, concurrency, rate, per, weight and ordered are the
+        arguments of limit(), or None. concurrency_used and rate_used are the current usage, or None
+        for a prefix, whose groups are counted separately. unreadable is True if the limit is
+        damaged or was written by a later version. set_by, set_at and note say who set it, when and
+        why.
         """
         return self._administer("limits", queue)
 
@@ -365,8 +382,9 @@ class AdminMethods(_core.Queue):
 
         Its keys are name, queue, job, cron, timezone, every (seconds), missed, overlap, declared,
         paused, next_run_at, last_run_at, skipped_runs and held. held is None, or why a due run has
-        not been pushed: "queue_paused", "queue_full", "not_declared", "unknown_timezone", "moving"
-        or "unreadable".
+        not been pushed: "queue_paused", "queue_full", "unknown_timezone", "unreadable",
+        "not_declared" (no running worker has the task that declares it) or "moving" (a change of
+        its queue has not finished).
         """
         return self._administer("schedules", queue)
 
@@ -399,7 +417,7 @@ class AdminMethods(_core.Queue):
         """Returns up to `limit` (1 to 1000) members of a flow, in the order they were added in.
 
         Each is a dict with position, key, state, name, queue, job_id, error and after (the keys of
-        its dependencies). A batch does not record a job that is gone.
+        its dependencies). A batch keeps no details of a member whose job is no longer stored.
 
         `state` selects waiting (for other members), ready, delayed, blocked, reserved, done, dead,
         deleted (failed, and the job is gone) or skipped. `after` is the position of the last member

@@ -20,6 +20,8 @@ from typing import Any
 
 from ._core import Job
 
+# Python 3.14 evaluates annotations when they are read. With these arguments, `inspect` returns an
+# undefined name as a ForwardRef instead of raising NameError.
 if sys.version_info >= (3, 14):
     from annotationlib import Format
 
@@ -29,7 +31,8 @@ else:
     _UNEVALUATED: dict[str, Any] = {}
     _UNEVALUATED_SIGNATURE: dict[str, Any] = {}
 
-# Linters move these imports under `if TYPE_CHECKING`, so they are understood without an import.
+# Annotations may use these names even if their module has not imported them at run time, because
+# linters move such imports under `if TYPE_CHECKING`.
 _WELL_KNOWN: dict[str, Any] = {
     **{name: getattr(collections.abc, name) for name in collections.abc.__all__},
     **{name: getattr(datetime, name) for name in ("date", "datetime", "time", "timedelta")},
@@ -55,6 +58,7 @@ class Scope:
     """The function or class in which an annotation was written, and its type arguments."""
 
     owner: Any
+    # For a generic owner, as in Box[UUID], this maps each TypeVar to its argument's converter.
     type_arguments: dict[Any, Any] = dataclasses.field(default_factory=dict)
 
     def evaluate(self, annotation: Any) -> Any:
@@ -92,6 +96,7 @@ class Scope:
         if isinstance(owner, type):
             names[owner.__name__] = owner
             names.update(item for item in vars(owner).items() if isinstance(item[1], type))
+        # Locals would hide globals, but only type parameters may hide the module's own names.
         names = {name: value for name, value in names.items() if name not in module_names}
         names.update((p.__name__, p) for p in getattr(owner, "__type_params__", ()))
         return module_names, names

@@ -46,6 +46,7 @@ _SET_ELEMENT = converters.Union(
     [STANDARD[cls] for cls in (str, int, float, bool, bytes, type(None))],
 )
 
+# The (encode, decode) functions of register_type(), by class.
 _registered: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], Any]]] = {}
 
 
@@ -72,7 +73,10 @@ def register_type(
 
 
 def _is_form(annotation: Any, *names: str) -> bool:
-    """Recognises a special form by name, because typing_extensions has its own copies."""
+    """Whether the annotation is one of the named constructs of `typing`, such as "Literal".
+
+    It compares names, because typing_extensions has its own copies of these objects.
+    """
     module = getattr(annotation, "__module__", None)
     return module in ("typing", "typing_extensions") and getattr(annotation, "__name__", 0) in names
 
@@ -81,13 +85,16 @@ class _Builder:
     """Builds the converters for one parameter. Raises TypeError for an unsupported annotation."""
 
     def __init__(self) -> None:
-        self._named: dict[Any, Converter] = {}  # lets a recursive type refer to its own converter
+        self._cache: dict[Any, Converter] = {}
 
     def build(self, annotation: Any, scope: Scope) -> Converter:
+        """Returns the converter for an annotation. `scope` resolves its strings and TypeVars."""
         if isinstance(annotation, (str, typing.ForwardRef)):
             text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
             key = (text, id(scope.owner), *scope.type_arguments.values())
-            return self._once(key, text, lambda: self.build(scope.evaluate(annotation), scope))
+            return self._cached_lazy(
+                key, text, lambda: self.build(scope.evaluate(annotation), scope)
+            )
         if annotation is Any or annotation is object or annotation is Parameter.empty:
             return ANY
         if annotation is None:
@@ -97,7 +104,9 @@ class _Builder:
         if isinstance(annotation, TypeVar):
             if annotation in scope.type_arguments:
                 return typing.cast(Converter, scope.type_arguments[annotation])
-            return self._union(annotation.__constraints__ or [annotation.__bound__ or Any], scope)
+            return self._build_union(
+                annotation.__constraints__ or [annotation.__bound__ or Any], scope
+            )
         if isinstance(annotation, typing.NewType):
             return self.build(annotation.__supertype__, scope)
 
@@ -105,28 +114,36 @@ class _Builder:
         if _is_form(origin, *_QUALIFIERS):
             return self.build(arguments[0] if arguments else Any, scope)
         if origin is typing.Union or origin is types.UnionType:
-            return self._union(arguments, scope)
+            return self._build_union(arguments, scope)
         if _is_form(origin, "Literal"):
             return converters.Choice(f"Literal{list(arguments)}", arguments)
         if type(origin).__name__ == "TypeAliasType":  # the `type` statement
-            return self._generic(origin, arguments, scope, self._alias)
-        if isinstance(origin, type) and (found := self._class(annotation, origin, scope)):
+            return self._build_generic(origin, arguments, scope, self._build_alias)
+        if isinstance(origin, type) and (found := self._build_class(annotation, origin, scope)):
             return found
         raise TypeError(
             f"the type {getattr(origin, '__name__', origin)} is not supported; declare another "
             "type, or define its conversion with jobqueue.register_type()"
         )
 
-    def _once(self, key: Any, name: str, build: Callable[[], Converter]) -> Converter:
-        return self._named.setdefault(key, Lazy(name, build))
+    def _cached_lazy(self, key: Any, name: str, build: Callable[[], Converter]) -> Converter:
+        """Returns the one converter for `key`, which calls build() when it is first used.
 
-    def _union(self, annotations: Iterable[Any], scope: Scope) -> Converter:
+        A recursive type thus refers to its own converter, instead of being expanded forever.
+        """
+        return self._cache.setdefault(key, Lazy(name, build))
+
+    def _build_union(self, annotations: Iterable[Any], scope: Scope) -> Converter:
         members = [self.build(annotation, scope) for annotation in annotations]
         if len(members) == 1:
             return members[0]
         return converters.Union(" | ".join(member.name for member in members), members)
 
-    def _class(self, annotation: Any, cls: Any, scope: Scope) -> Converter | None:
+    def _build_class(self, annotation: Any, cls: Any, scope: Scope) -> Converter | None:
+        """Returns the converter for a class, or None if the class is not supported.
+
+        `cls` is the annotation without its type arguments: list for list[int].
+        """
         for base in cls.__mro__:
             if base in _registered:
                 encode, decode = _registered[base]
@@ -136,7 +153,7 @@ class _Builder:
         if cls in STANDARD:
             return STANDARD[cls]
         if cls in _COLLECTIONS or cls in _MAPPINGS:
-            return self._container(annotation, cls, scope)
+            return self._build_container(annotation, cls, scope)
         if issubclass(cls, PurePath):
             return converters.FilePath(cls)
         if issubclass(cls, Enum):
@@ -144,11 +161,12 @@ class _Builder:
         if hasattr(cls, "__pydantic_root_model__"):  # any BaseModel, without importing pydantic
             return converters.Model(cls)
         is_named_tuple = issubclass(cls, tuple) and hasattr(cls, "_fields")
-        if dataclasses.is_dataclass(cls) or is_named_tuple or hasattr(cls, "__required_keys__"):
-            return self._generic(cls, typing.get_args(annotation), scope, self._record)
+        is_typed_dict = hasattr(cls, "__required_keys__")
+        if dataclasses.is_dataclass(cls) or is_named_tuple or is_typed_dict:
+            return self._build_generic(cls, typing.get_args(annotation), scope, self._build_record)
         return None
 
-    def _container(self, annotation: Any, cls: type, scope: Scope) -> Converter:
+    def _build_container(self, annotation: Any, cls: type, scope: Scope) -> Converter:
         arguments = typing.get_args(annotation)
         items = [self.build(argument, scope) for argument in arguments if argument is not ...]
         names = [item.name for item in items]
@@ -158,6 +176,7 @@ class _Builder:
         if cls in _MAPPINGS:
             key, item = items or (ANY, ANY)
             return converters.Mapping(name, cls, _MAPPINGS[cls], key, item)
+        # tuple[int, str] has a fixed length, unlike tuple[int, ...] and a bare tuple.
         if cls is tuple and hasattr(annotation, "__args__") and ... not in arguments:
             return converters.FixedTuple(name, items)
         item = items[0] if items else ANY
@@ -165,15 +184,15 @@ class _Builder:
             item = _SET_ELEMENT
         return converters.Collection(name, cls, _COLLECTIONS[cls], item)
 
-    def _generic(
+    def _build_generic(
         self, origin: Any, arguments: Any, scope: Scope, build: Callable[[Scope], Converter]
     ) -> Converter:
         """Returns the converter of a class or alias that may have type arguments."""
         given = [self.build(argument, scope) for argument in arguments]
         inner = Scope(origin, dict(zip(getattr(origin, "__parameters__", ()), given, strict=False)))
-        return self._once((origin, *given), origin.__name__, lambda: build(inner))
+        return self._cached_lazy((origin, *given), origin.__name__, lambda: build(inner))
 
-    def _alias(self, scope: Scope) -> Converter:
+    def _build_alias(self, scope: Scope) -> Converter:
         try:
             return self.build(scope.owner.__value__, scope)
         except NameError as error:
@@ -191,14 +210,15 @@ class _Builder:
                     scopes[origin] = Scope(origin, dict(zip(variables, given, strict=False)))
         return scopes
 
-    def _record(self, scope: Scope) -> Converter:
+    def _build_record(self, scope: Scope) -> Converter:
+        """Returns the converter for the dataclass, NamedTuple or TypedDict in scope.owner."""
         cls = scope.owner
         annotations, scopes = class_annotations(cls), self._base_scopes(scope)
         if dataclasses.is_dataclass(cls):
             names = [field.name for field in dataclasses.fields(cls)]
         else:
             names = list(getattr(cls, "_fields", annotations))
-        if issubclass(cls, dict):
+        if issubclass(cls, dict):  # a TypedDict
             required = {n for n in names if _is_required_key(n, annotations[n][0], scope)}
         else:
             required = _required_by_constructor(cls, names)
@@ -212,7 +232,11 @@ class _Builder:
 
 
 def _is_required_key(name: str, annotation: Any, scope: Scope) -> bool:
-    """A TypedDict's __required_keys__ ignores Required and NotRequired inside a string."""
+    """Whether the TypedDict in scope.owner requires the key.
+
+    Its __required_keys__ is not enough, because that ignores Required and NotRequired inside a
+    string annotation.
+    """
     annotation = scope.evaluate(annotation)
     while _is_form(origin := typing.get_origin(annotation), *_QUALIFIERS):
         if _is_form(origin, "Required", "NotRequired"):
@@ -246,14 +270,15 @@ class Arguments:
     def __init__(self, task: str, function: Any, parameters: list[Parameter]) -> None:
         self._task = task
         self._scope = function_scope(function)
-        self._named: dict[str, Converter] = {}
-        self._others: Converter = ANY  # converts the dict of the arguments that **kwargs receives
+        self._by_parameter: dict[str, Converter] = {}
+        # This converts the dict of the arguments that **kwargs receives.
+        self._extra_kwargs: Converter = ANY
         for p in parameters:
             converter = Lazy(p.name, functools.partial(self._build, p))
             if p.kind is Parameter.VAR_KEYWORD:
-                self._others = converter
+                self._extra_kwargs = converter
             elif p.kind is not Parameter.VAR_POSITIONAL:
-                self._named[p.name] = converter
+                self._by_parameter[p.name] = converter
         returned = signature(function).return_annotation
         self._result = Lazy("result", lambda: _Builder().build(returned, self._scope))
 
@@ -271,12 +296,15 @@ class Arguments:
         return self._convert(arguments, decoding=False)
 
     def decode(self, payload: dict[str, Any]) -> dict[str, Any]:
-        """Returns the arguments for a payload. A mismatch makes the running job undecodable."""
+        """Returns the arguments for a payload.
+
+        A mismatch raises a PayloadError that fails the running job without retries.
+        """
         return self._convert(payload, decoding=True)
 
     def encode_one(self, name: str, value: Any) -> Any:
         """Returns the stored form of the named parameter's value."""
-        return self._apply(self._named[name], name, value, decoding=False)
+        return self._apply(self._by_parameter[name], name, value, decoding=False)
 
     def encode_result(self, value: Any) -> Any:
         """Returns the stored form of a return value. Raises PayloadError for a mismatch."""
@@ -289,30 +317,36 @@ class Arguments:
     def _convert(self, values: dict[str, Any], decoding: bool) -> dict[str, Any]:
         result, others = {}, {}
         for name, value in values.items():
-            if name in self._named:
-                result[name] = self._apply(self._named[name], name, value, decoding)
+            if name in self._by_parameter:
+                result[name] = self._apply(self._by_parameter[name], name, value, decoding)
             else:
                 others[name] = value
         if others:
-            result.update(self._apply(self._others, None, others, decoding))
+            result.update(self._apply(self._extra_kwargs, None, others, decoding))
         return result
 
     def _apply(self, converter: Converter, name: str | None, value: Any, decoding: bool) -> Any:
-        """Converts one argument or, if `name` is None, those of **kwargs or the result."""
+        """Encodes or decodes a value, and adds the task and the parameter to any error.
+
+        `name` is the parameter's. It is None for the result and for the dict of **kwargs.
+        """
         is_result = converter is self._result
         subject = f'task "{self._task}"'
         try:
-            return _decode(converter, subject, value) if decoding else converter.encode(value)
+            return (
+                _decode_and_warn(converter, subject, value) if decoding else converter.encode(value)
+            )
         except (Mismatch, RecursionError) as error:
             failure = _mismatch_error(error, subject, "result" if is_result else "payload", name)
         except TypeError as error:
             part = "return type" if is_result else f'parameter "{name or converter.name}"'
             raise TypeError(f"{subject}, {part}: {error}") from error.__cause__
+        # This flag tells the worker that the stored payload is wrong, so a retry cannot help.
         failure._argument_mismatch = decoding and not is_result
         raise failure
 
 
-def _decode(converter: Converter, subject: str, stored: Any) -> Any:
+def _decode_and_warn(converter: Converter, subject: str, stored: Any) -> Any:
     value, ignored = converters.decode_with_ignored(converter, stored)
     if ignored:
         log.warning("%s: ignoring unknown fields: %.500s", subject, ", ".join(sorted(set(ignored))))
@@ -320,6 +354,7 @@ def _decode(converter: Converter, subject: str, stored: Any) -> Any:
 
 
 def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
+    """Turns a Mismatch or RecursionError into a PayloadError whose path starts with `keys`."""
     problem = "got a value that contains itself or is too deep"
     if isinstance(error, Mismatch):
         problem, keys = str(error), (*keys, *error.path)
@@ -329,7 +364,7 @@ def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
 
 
 class Conversion:
-    """The conversion of a single value, such as a step's result. Raises as Arguments does.
+    """The conversion of a single value, such as the result of job.step(). Raises as Arguments does.
 
     `subject` and `root` name the value in errors: 'step "charge"' and "result".
     """
@@ -337,16 +372,20 @@ class Conversion:
     def __init__(self, subject: str, root: str, annotation: Any, scope: Scope) -> None:
         self._subject, self._root = subject, root
         self._converter: Converter = self._apply(lambda a: _Builder().build(a, scope), annotation)
-        while isinstance(self._converter, Lazy):  # rejects the type before a step has any effect
+        # Building the converter now rejects an unsupported type before the step's function runs.
+        while isinstance(self._converter, Lazy):
             self._converter = self._apply(lambda lazy: lazy.target, self._converter)
 
     def encode(self, value: Any) -> Any:
         return self._apply(self._converter.encode, value)
 
     def decode(self, stored: Any) -> Any:
-        return self._apply(functools.partial(_decode, self._converter, self._subject), stored)
+        return self._apply(
+            functools.partial(_decode_and_warn, self._converter, self._subject), stored
+        )
 
     def _apply(self, function: Callable[[Any], Any], value: Any) -> Any:
+        """Returns function(value), and adds the value's name to any conversion error."""
         try:
             return function(value)
         except (Mismatch, RecursionError) as error:

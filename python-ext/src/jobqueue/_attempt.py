@@ -3,10 +3,17 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-After each stage, the worker looks for transactions that were left open (see _transactions.py).
-To settle is to record the outcome in the store. Application code runs through core.call(), which
-returns (ok, result or exception). An interrupt (a timeout or a hard stop) is raised only inside
-such a call. Attempt._handle_result turns the result of a call into the job's outcome.
+The outcome is how the attempt ended (done, failed, released and so on), and to settle is to write
+it to the store. Cleanups are the functions passed to job.defer(). After each stage, the worker
+rolls back database transactions that were left open (see _transactions.py).
+
+`core` is the C library's worker. Application code runs through core.call(), which returns (ok,
+result or exception). An interrupt is raised only inside such a call. It is JobTimeout, or JobStop
+if a shutdown or cancellation cannot wait for the job.
+
+A handler may use steps (steps.py), which are parts of it whose results are stored. A step can
+suspend the job, so that the handler ends now and runs again later. It can also have an undo, a
+function that reverses it if the job gives up: calls fail(), or does not catch a step's failure.
 """
 from __future__ import annotations
 
@@ -21,7 +28,7 @@ from . import _core, _job_log, _process
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
-    REASONS_OF_ATTEMPTS,
+    REASONS_LOGGED_BY_ATTEMPT,
     error_with_frames,
     exception_chain,
     log,
@@ -60,6 +67,7 @@ from .tasks import Task, as_handler, split_options
 if TYPE_CHECKING:
     from .worker import Worker
 
+_USE_BACKOFF = -1  # as delay_ms: the job's backoff determines the delay
 _OUTCOME_EVENTS = {
     _core.OUTCOME_RELEASED: "job.released",
     _core.OUTCOME_SUSPENDED: "job.suspended",
@@ -96,7 +104,11 @@ def _is_raised_by_step(error: BaseException) -> bool:
 
 
 def log_killed_attempt(event: Event) -> None:
-    """Listens to job.crashed and job.timed_out, for attempts that could not log an exception."""
+    """Logs an attempt whose process died or was killed before it could log an exception.
+
+    This listens to job.crashed and job.timed_out. A timeout with an exception class was raised in
+    the handler, and so has been logged there.
+    """
     already_logged = event.name == "job.timed_out" and event.data.get("class")
     if event.job is not None and not already_logged:
         outcome = event.data["outcome"]
@@ -127,19 +139,22 @@ class Attempt:
         self.declared_task: Task[..., Any] | None = None  # converts the handler's result
         self.failure_hook: Callback | None = None
         self.outcome = _core.OUTCOME_DONE
-        self.delay_ms = -1  # before the next attempt; -1 uses the backoff
+        self.delay_ms = _USE_BACKOFF  # before the next attempt
         self.error: BaseException | None = None
-        self.explicit_outcome = False  # set by release(), fail() or delete()
+        self.explicit_outcome = False  # whether release(), fail() or delete() set the outcome
         self.exit_status: int | None = None  # the status passed to sys.exit()
         self.finished = False
+        # What call_next() has returned to async middleware, to detect a missing `await`.
         self.call_next_coroutines: tuple[Coroutine[Any, Any, Any], ...] = ()
 
     def run(self) -> None:
         """Runs the handler, listeners and cleanups, then settles the job."""
         worker = self.worker
-        if getsignal(signal.SIGURG) is not _core.interrupt:  # a handler replaced it
+        # SIGURG delivers interrupts, and an earlier job may have replaced its signal handler.
+        if getsignal(signal.SIGURG) is not _core.interrupt:
             signal.signal(signal.SIGURG, _core.interrupt)
         self.runner.awaited = False
+
         worker._job_log.attach()
         if worker._is_child:
             _job_log.exclusive_job = self.job
@@ -154,7 +169,8 @@ class Attempt:
             _job_log.exclusive_job = None
         else:
             _job_log.current_job.set(None)
-        if self.runner.cancelled:
+
+        if self.runner.cancelled:  # the interrupt only cancelled an asyncio task
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
         self.finished = True
@@ -166,20 +182,24 @@ class Attempt:
         self._settle()
 
     def _run_stages(self) -> None:
-        """Skips the calls that have nothing to do, which would be much of a short job's cost."""
+        """Runs everything from finding the handler to the cleanups.
+
+        The conditions skip calls that would do nothing, such as looking for transactions without
+        any known connection. Those calls would be much of a short job's cost.
+        """
         if "django.db" in sys.modules:
             self.transactions.close_old_django_connections()
-        if self._can_run() and self._find_handler() and self._ping():
+        if self._accept_payload() and self._find_handler() and self._check_connections():
             self._run_handler()
             self._freeze_outcome()
-            if self.transactions.named or "django.db" in sys.modules:
+            if self.transactions.registered or "django.db" in sys.modules:
                 self._end_transactions()
             if self.worker._has_outcome_listener:
                 self._fire_outcome_event()
-                self._end_transactions(of_listener=True)
+                self._end_transactions(after_listeners=True)
             if self.job._cleanups:
                 self._run_cleanups()
-        if self.transactions.named or "django.db" in sys.modules:
+        if self.transactions.registered or "django.db" in sys.modules:
             self._end_transactions(last=True)
             self.transactions.close_old_django_connections()
 
@@ -192,9 +212,12 @@ class Attempt:
         failed = "aborted" if isinstance(self.error, RetryAfter) else "internal_error"
         return _SENTRY_STATUSES.get(self.outcome, failed)
 
-    def _ping(self) -> bool:
-        """If a named connection is lost, leaves the job to another process and returns False."""
-        if not self.transactions.named:
+    def _check_connections(self) -> bool:
+        """Pings the connections of Worker.add_connection(), and returns whether all are alive.
+
+        If one is lost, the job is requeued unstarted, and this process runs no further job.
+        """
+        if not self.transactions.registered:
             return True
         ok, error = self.runner.call(self.transactions.ping)
         if not ok:
@@ -207,25 +230,36 @@ class Attempt:
         failed = self.outcome != _core.OUTCOME_DONE
         return self.transactions.rollbacks(last=last, failed=failed, awaited=awaited)
 
-    def _end_transactions(self, last: bool = False, of_listener: bool = False) -> None:
-        for rollback in self._rollbacks(last, self.runner.awaited):
-            if connection := self.worker._after_rollback(rollback, *self.runner.call(rollback.run)):
-                self._report_transaction(connection, is_own=not of_listener)
+    def _end_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
+        """Rolls back and reports the transactions that the previous stage has left open.
 
-    def _report_transaction(self, connection: str, is_own: bool) -> None:
-        """Fails a job that would be done without its writes. A retry would repeat its commits."""
-        if is_own and self.outcome == _core.OUTCOME_DONE:
+        `last` means that no later stage could commit them. With `after_listeners`, the job is not
+        to blame for them.
+        """
+        for rollback in self._rollbacks(last, self.runner.awaited):
+            if connection := self.worker._handle_rollback_result(
+                rollback, *self.runner.call(rollback.run)
+            ):
+                self._handle_uncommitted(connection, left_by_job=not after_listeners)
+
+    def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
+        """Fails the job, or logs an error, after an explicit transaction had to be rolled back.
+
+        A job whose writes were lost must not count as done. It is not retried either, because that
+        would repeat whatever it has committed.
+        """
+        if left_by_job and self.outcome == _core.OUTCOME_DONE:
             self.error = uncommitted(connection)
             self.explicit_outcome = False
             record_error(self.job, self.error)
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
             self._log_failure(self.error)
-        elif not is_own or self.error is None:
+        elif not left_by_job or self.error is None:
             log_open_transaction(connection)
 
     # ---- outcome -----------------------------------------------------------------------------
 
-    def _set_outcome(self, outcome: int, delay_ms: int = -1) -> None:
+    def _set_outcome(self, outcome: int, delay_ms: int = _USE_BACKOFF) -> None:
         self.outcome = outcome
         self.delay_ms = delay_ms
 
@@ -242,7 +276,7 @@ class Attempt:
 
     def _apply_explicit_outcome(self) -> bool:
         """Applies release(), fail() or delete(), which override a later return or exception."""
-        explicit_outcome = self.job._outcome
+        explicit_outcome = self.job._outcome  # (outcome, delay_ms)
         if explicit_outcome is None:
             return False
         self._set_outcome(*explicit_outcome)
@@ -271,7 +305,7 @@ class Attempt:
             log.warning(message, self.job.name, self.job.id, exc_info=others)
 
     def _handle_exception(self, error: BaseException) -> None:
-        kind, interrupt_error = self._interrupt()
+        kind, interrupt_error = self._received_interrupt()
         if interrupt_error is not None and isinstance(error, asyncio.CancelledError):
             error = interrupt_error.with_traceback(error.__traceback__)
         self.error = error
@@ -286,7 +320,7 @@ class Attempt:
     def _log_failure(self, error: BaseException) -> None:
         log_failed_attempt(self.job, _core.outcome_name(self.outcome), error)
 
-    def _interrupt(self) -> tuple[int, BaseException | None]:
+    def _received_interrupt(self) -> tuple[int, BaseException | None]:
         """Returns the kind of interrupt that the job received and the matching exception."""
         return self.core.received_interrupt()
 
@@ -338,8 +372,8 @@ class Attempt:
 
     # ---- stages ------------------------------------------------------------------------------
 
-    def _can_run(self) -> bool:
-        """Ends the attempt and returns False if the payload could not be decoded."""
+    def _accept_payload(self) -> bool:
+        """Returns whether the payload was decoded. If it was not, fails the attempt."""
         if self.decode_error is None:
             return True
         record_error(self.job, self.decode_error)
@@ -427,7 +461,7 @@ class Attempt:
             del value  # avoids a reference cycle through an exception's traceback
 
     def _has_steps_to_finish(self) -> bool:
-        """When one step in gather() raises, the handler ends while the others still run."""
+        """Whether async steps have outlived the handler, as when one step in gather() raises."""
         return has_running_steps(self.job) and not self.job._interrupt
 
     def _finish_handler(self, ok: bool, value: Any) -> None:
@@ -437,7 +471,7 @@ class Attempt:
                 f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
                 "did not finish"
             )
-        if self.job._has_steps and self._handle_undos(None if ok else value):
+        if self.job._has_steps and self._apply_undo_outcome(None if ok else value):
             return
         if not ok:
             self._handle_result(ok, value)
@@ -446,32 +480,46 @@ class Attempt:
         elif value is not None:
             self._store_result(value)
 
-    def _handle_undos(self, error: BaseException | None) -> bool:
-        """Returns whether the job's undos determine the outcome. `error` is the handler's."""
+    def _apply_undo_outcome(self, error: BaseException | None) -> bool:
+        """Handles the end of a handler that has steps. `error` is its exception, if it raised.
+
+        Returns True if that has decided the attempt's outcome: the job is dead after its undos, or
+        is suspended to run one. With False, the caller handles the result or error as usual.
+        """
         job = self.job
         try:
-            failure = check_undos(job) if self._has_ended_steps(error) else None
+            failure = check_undos(job) if self._should_check_undos(error) else None
         except QueueError as store_error:
             self._handle_exception(store_error)
             return True
+        # The last undo has run, or the undos cannot continue.
         if failure is not None:
             self.error = failure
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
-            if failure.reason in REASONS_OF_ATTEMPTS:
+            if failure.reason in REASONS_LOGGED_BY_ATTEMPT:
                 self._log_failure(failure)
             return True
+
         if error is None:
             return False
         if job.is_suspended():
-            return _is_raised_by_step(error) and job.is_undoing()  # a replay needs no warning
+            # On the way to an undo, steps raise their stored failures again. That needs no warning.
+            return _is_raised_by_step(error) and job.is_undoing()
         if job._outcome is not None or not isinstance(cause := ungrouped(error), StepError):
             return False
+
+        # The handler has not caught the failure of a step, so any undos run before the job is dead.
         record_error(job, cause)
         job._give_up()
         return job._run is not None and job._suspend_to_undo(_core.OUTCOME_NOT_RETRYABLE)
 
-    def _has_ended_steps(self, error: BaseException | None) -> bool:
-        """False if the run was cut short, so that a later one may still reach the steps."""
+    def _should_check_undos(self, error: BaseException | None) -> bool:
+        """Whether the handler got as far through its steps as it could.
+
+        check_undos() fails a job that has not reached a step that is to be undone. That would be
+        wrong after a run that was cut short, for example by a timeout, release() or an ordinary
+        exception, because the next run may reach the step.
+        """
         job = self.job
         if isinstance(error, SystemExit):
             return False
@@ -508,6 +556,7 @@ class Attempt:
             return self._adapt_result(_then(result, remember))
 
         result = self.worker._middleware[position](self.job, payload, call_next)
+        # A middleware that returns None passes on the result of call_next().
         return _then(result, lambda value: inner_result if value is None else value)
 
     def _adapt_result(self, result: Any) -> Any:
@@ -537,7 +586,7 @@ class Attempt:
             self._handle_listener_exit(self.runner.fire(listeners, event))
 
     def _outcome_event(self) -> tuple[Sequence[Callback], Event | None]:
-        """Returns the listeners and the event for the attempt's outcome."""
+        """Returns the listeners and the event for the outcome, or ((), None) if nobody listens."""
         name = _OUTCOME_EVENTS.get(self.outcome)
         data: dict[str, Any] = {}
         if self.error is not None and not self.explicit_outcome:
@@ -590,7 +639,8 @@ class Attempt:
 class FailureHookAttempt(Attempt):
     """Reports a dead job to the log, the job.failed listeners and the handler's `failed` hook.
 
-    The hook runs as a separate internal job, which is tried up to three times.
+    The hook runs as a separate internal job, `job`, which is tried up to three times. `info`
+    describes the dead job; without it there is nothing to do.
     """
 
     def __init__(self, worker: Worker, job: Job, handler_index: int, info: JobInfo | None) -> None:
@@ -600,21 +650,21 @@ class FailureHookAttempt(Attempt):
     def _sentry_scope(self) -> Any:
         return sentry_scope(self.info or self.job)
 
-    def _can_run(self) -> bool:
+    def _accept_payload(self) -> bool:
         return self.info is not None
 
     def _run_handler(self) -> None:
         assert self.info is not None
         error = recorded_error(self.info)
-        # self.job is the hook's own job. After the hook has raised, the report has already been
-        # made. A crash may have prevented the report. It does not count as a failure, so the report
-        # is repeated.
+        # If an earlier try of the hook has raised, that try has already made the report. A crash
+        # does not count in `failures`, so the report, which it may have prevented, is repeated.
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
         if self.failure_hook is not None and not self.job._interrupt:
             self._handle_result(*self.runner.call(self.failure_hook, self.info, error))
 
     def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
+        """Logs the dead job and fires job.failed. Returns False if a listener called sys.exit()."""
         self.worker._log_dead_job(info, str(error or "") or info.reason or "")
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
@@ -629,7 +679,7 @@ class FailureHookAttempt(Attempt):
     def _fire_outcome_event(self) -> None:
         """Failure hooks have no outcome event."""
 
-    def _report_transaction(self, connection: str, is_own: bool) -> None:
+    def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
         log_open_transaction(connection)
 
 

@@ -4,11 +4,14 @@
     await asyncio.gather(book_flight(job), book_hotel(job))
 
 Here the handler has three branches: its own asyncio task, and the two that gather() creates. A task
-factory records which branch creates which. That is needed for two things (doc/guides/asyncio.md):
+factory records which branch (the parent) creates which (its children).
+
+A step is a part of a handler whose result or failure is stored. When the handler runs again, its
+finished steps return or raise the same. Branches matter in two cases (doc/guides/asyncio.md):
 
 1. Knowing whether the handler has caught the failure of a step. It has if code that saw the failure
    begins another step, so a step of book_hotel() says nothing about a failure in book_flight(). A
-   branch sees its own failures, those that its creator had seen, and those of its ended children.
+   branch sees its own failures, those that its parent had seen, and those of its ended children.
 
 2. Undoing a failed job. The handler is run again until it reaches the step whose undo (its
    compensating function) is next. If that step is in book_hotel(), an exception of book_flight()
@@ -27,27 +30,34 @@ from ._core import Job
 from .errors import Suspended
 
 _POLL_SECONDS = 0.01
-# The next undo may come only after the code that catches a delayed exception. The exception is
-# therefore raised once no step has run for this long. The shorter time applies if each remaining
-# branch has children, for which it is probably waiting.
+# An exception cannot be delayed forever, because the step to undo may come after the code that
+# catches it. The exception is raised once no step has run for this long.
 _IDLE_SECONDS = 5.0
+# This applies instead if every other branch has created children, and is probably awaiting them.
 _IDLE_SECONDS_OF_CREATORS = 1.0
 
-# It is None inside a step's function, whose tasks cannot run steps.
+# The branch of the calling code. It is None outside a tracked handler, and inside a step's
+# function, whose tasks cannot run steps.
 current_branch: contextvars.ContextVar[_Branch | None]
 current_branch = contextvars.ContextVar("branch", default=None)
 
 
 class _Branch:
+    """One asyncio task of the handler. `parent` is None for the handler's own task."""
+
     def __init__(self, job: Job, tree: Branches, parent: _Branch | None) -> None:
         self.job, self.tree, self.parent = job, tree, parent
         self.depth: int = parent.depth + 1 if parent else 0
+        # The failed steps that this branch has seen, by the C library's number (handle) for each.
         self.failures: set[int] = set(parent.failures) if parent else tree.failures
         self.children: set[_Branch] = set()  # those that have not ended
-        self.has_steps = False  # itself, or in a child that has ended
+        self.has_steps = False  # whether it, or a child that has ended, has begun a step
 
     def end(self, task: object) -> None:
-        """The task's first done callback, so it runs before the code that awaits the task."""
+        """Hands this branch's failures and unfinished children over to its parent.
+
+        This is the task's first done callback, so it runs before the code that awaits the task.
+        """
         assert self.parent is not None
         self.tree.unfinished.discard(self)
         self.parent.children.discard(self)
@@ -76,7 +86,7 @@ class _TaskFactory:
 
     def __init__(self, previous: Any) -> None:
         self.previous = previous
-        self.users = 0
+        self.users = 0  # the tracked handlers that are running on this event loop
 
     def __call__(self, loop: Any, coroutine: Any, **options: Any) -> Any:
         parent = current_branch.get()
@@ -125,9 +135,10 @@ class Branches:
     def __init__(self, running_steps: set[asyncio.Future[None]]) -> None:
         self.failures: set[int] = set()  # handles of the steps whose failure the handler has seen
         self.unfinished: set[_Branch] = set()  # without the handler's own
-        self.is_undoing = self._is_tracked = False
-        self._running_steps = running_steps
-        self._delayed: dict[asyncio.Event, _DelayedError] = {}
+        self.is_undoing = False  # whether this run only serves to reach an undo; set by steps.py
+        self._is_tracked = False
+        self._running_steps = running_steps  # steps.py keeps this set up to date
+        self._delayed: dict[asyncio.Event, _DelayedError] = {}  # setting the event ends the delay
         self._idle_seconds = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
@@ -159,7 +170,11 @@ class Branches:
             job._steps_caught(tuple(branch.failures if branch else self.failures))
 
     async def delay_in_step(self, job: Job, error: BaseException) -> None:
-        """Delays a step's exception if it could end other tasks before it leaves this branch."""
+        """Delays a step's exception at the step, if the end of the branch would be too late.
+
+        That is so if the branch has children, which the exception could cancel on its way out, for
+        example by leaving a TaskGroup. Only a job that is being undone is affected.
+        """
         branch = self._current()
         if not self.is_undoing:
             return
@@ -168,21 +183,29 @@ class Branches:
             await self.delay(job, branch, error)
 
     async def delay(self, job: Job, branch: _Branch | None, error: BaseException) -> None:
-        """Waits until this run's undo has ended, or no branch seems to reach it."""
-        # Inner branches go first. A failure precedes Suspended, because the handler may catch it.
+        """Returns when the caller may raise `error`.
+
+        That is when this run's undo has ended, or no other branch seems to be on its way to it.
+        """
+        # Exceptions of deeper branches are raised first. At the same depth, a failure precedes
+        # Suspended (which is not an Exception), because the handler may catch it and continue.
         priority = branch.depth if branch else 0, isinstance(error, Exception)
         released = asyncio.Event()
         self._delayed[released] = _DelayedError(branch, priority)
         self._idle_seconds = 0
         try:
             if self._timer is None:
-                self._poll(job)
+                self._release_due_errors(job)
             await released.wait()
         finally:
             self._delayed.pop(released, None)
 
-    def _poll(self, job: Job) -> None:
-        """Counts polls instead of reading a clock, because a branch may block the event loop."""
+    def _release_due_errors(self, job: Job) -> None:
+        """Ends the delays that are over, and repeats itself on a timer while others remain.
+
+        It measures idle time by counting its calls. A clock would also count the time during which
+        a busy branch blocks the event loop.
+        """
         self._timer = None
         self._idle_seconds = 0 if self._running_steps else self._idle_seconds + _POLL_SECONDS
         for released in self._due(job):
@@ -190,7 +213,9 @@ class Branches:
             released.set()
             self._idle_seconds = 0
         if self._delayed:
-            self._timer = asyncio.get_running_loop().call_later(_POLL_SECONDS, self._poll, job)
+            self._timer = asyncio.get_running_loop().call_later(
+                _POLL_SECONDS, self._release_due_errors, job
+            )
 
     def _due(self, job: Job) -> list[asyncio.Event]:
         """Returns the events of the delayed exceptions that are to be raised now."""
@@ -201,8 +226,10 @@ class Branches:
 
         delayed = {branch for branch, _ in self._delayed.values()}
         others = self.unfinished - delayed
-        may_reach_undo = None in delayed or any(not branch.children for branch in others)
-        if self._idle_seconds < (_IDLE_SECONDS if may_reach_undo else _IDLE_SECONDS_OF_CREATORS):
+        has_untracked_task = None in delayed
+        may_reach_undo = has_untracked_task or any(not branch.children for branch in others)
+        idle_limit = _IDLE_SECONDS if may_reach_undo else _IDLE_SECONDS_OF_CREATORS
+        if self._idle_seconds < idle_limit:
             return []
         highest = max(priority for _, priority in self._delayed.values())
         return [event for event, (_, priority) in self._delayed.items() if priority == highest]
@@ -215,6 +242,7 @@ def is_replaying_to_undo(job: Job) -> bool:
 
 
 def _has_ended_run(job: Job) -> bool:
+    """Whether no further step can begin in this run. The end of an undo suspends the job."""
     try:
         return job.is_suspended()
     except RuntimeError:  # its outcome has been stored

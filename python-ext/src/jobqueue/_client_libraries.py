@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Explains why the extension cannot be loaded: the interpreter is free-threaded, or a client library
-is missing because the wheel was built on another machine."""
+"""Imports the C extension, and explains the two common reasons why that fails.
+
+Either the interpreter is free-threaded, or a database's client library, such as libpq, is missing
+because the wheel was built on another machine.
+"""
 import re
 import sys
 

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Implements async_concurrency: one child process runs several jobs at once as asyncio tasks.
 
-The child polls the library for its next step:
+A child is a process that the worker has started to run jobs. It asks the C library (`core`) what
+to do next, and the answer is one of the STEP_* constants:
 
     job of a concurrent handler   start a task (ConcurrentAttempt)
     other job or failure hook     run it outside the event loop (sent only when no task is running)
+    event                         call its listeners
+    stop                          wait for the running tasks, and return
     nothing to do                 sleep until the worker's descriptor is readable or a task ends
 
 An exception raised from a signal handler could hit the wrong job. The event loop therefore handles
@@ -38,11 +41,13 @@ class ConcurrentAttempt(Attempt):
     task: asyncio.Task[None] | None = None
 
     async def arun(self) -> None:
-        """The async equivalent of run()."""
+        """Runs the handler, listeners and cleanups, and stores the outcome, like Attempt.run()."""
         self.worker._job_log.attach()
         _job_log.current_job.set(self.job)
         transactions = self.transactions
         transactions.concurrent_jobs += 1
+        # Once jobs overlap, an open transaction cannot be blamed on any one of them. The flag stays
+        # set until no job is running.
         transactions.overlapped |= transactions.concurrent_jobs > 1
         try:
             with self._sentry_scope() if "sentry_sdk" in sys.modules else nullcontext():
@@ -56,7 +61,7 @@ class ConcurrentAttempt(Attempt):
         self._settle()
 
     async def _arun_stages(self) -> None:
-        if self._can_run() and self._find_handler() and self._ping():
+        if self._accept_payload() and self._find_handler() and self._check_connections():
             await self._arun_handler()
             self._freeze_outcome()
             self._uncancel()
@@ -64,7 +69,7 @@ class ConcurrentAttempt(Attempt):
             listeners, event = self._outcome_event()
             if event is not None:
                 self._handle_listener_exit(await self.runner.afire(listeners, event))
-                await self._aend_transactions(of_listener=True)
+                await self._aend_transactions(after_listeners=True)
             while self.job._cleanups:
                 ok, error = await self.runner.acall(self.job._cleanups.pop())
                 if not ok:
@@ -72,12 +77,13 @@ class ConcurrentAttempt(Attempt):
                 await self._aend_transactions()
         await self._aend_transactions(last=True)
 
-    async def _aend_transactions(self, last: bool = False, of_listener: bool = False) -> None:
-        is_own = not of_listener and not self.transactions.overlapped
+    async def _aend_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
+        """Rolls back and reports the transactions left open, like Attempt._end_transactions()."""
+        left_by_job = not after_listeners and not self.transactions.overlapped
         for rollback in self._rollbacks(last, awaited=True):
             result = await self.runner.acall(rollback.run)
-            if connection := self.worker._after_rollback(rollback, *result):
-                self._report_transaction(connection, is_own)
+            if connection := self.worker._handle_rollback_result(rollback, *result):
+                self._handle_uncommitted(connection, left_by_job)
 
     def cancel_if_interrupted(self) -> None:
         """Cancels the task if the job has timed out or must stop."""
@@ -110,7 +116,7 @@ class ConcurrentAttempt(Attempt):
         finally:
             del result  # avoids a reference cycle through an exception's traceback
 
-    def _interrupt(self) -> tuple[int, BaseException | None]:
+    def _received_interrupt(self) -> tuple[int, BaseException | None]:
         return self.job._interrupt, self.interrupt_error
 
     def _retire(self, reason: str) -> None:
@@ -142,7 +148,7 @@ class ConcurrentLoop:
         """Returns the next attempt that must run outside the loop, or None to stop the child."""
         loop = self.worker._runner.event_loop()
         self._install_signal_handler(loop)
-        task = loop.create_task(self._process_steps())
+        task = loop.create_task(self._dispatch())
         try:
             while True:
                 try:
@@ -150,6 +156,8 @@ class ConcurrentLoop:
                 except BaseException as error:
                     if task.done() or loop.is_closed():
                         raise
+                    # Something like SystemExit has escaped from the loop. The loop is resumed so
+                    # that the running jobs can finish, and the child then exits.
                     log_exception("a background task or a signal handler", error)
                     self.core.retire("")
         finally:
@@ -164,7 +172,11 @@ class ConcurrentLoop:
         for attempt in list(self.running):
             attempt.cancel_if_interrupted()
 
-    async def _process_steps(self) -> Attempt | None:
+    async def _dispatch(self) -> Attempt | None:
+        """Starts concurrent jobs and fires events for as long as the event loop may run.
+
+        Returns an attempt that must run outside the loop, or None if the child must stop.
+        """
         worker = self.worker
         while True:
             # For STEP_JOB, the details are the job, its handler's index and any decoding error.
@@ -181,18 +193,19 @@ class ConcurrentLoop:
                 self.core.mark_concurrent()
                 self._start(ConcurrentAttempt(worker, *details))
                 del details  # do not keep the payload alive after the job
-                await asyncio.sleep(0)
+                await asyncio.sleep(0)  # lets the new task start
             else:
-                return worker._step_attempt(kind, *details)
+                return worker._make_attempt(kind, *details)
 
-    async def _fire(self, *step: Any) -> None:
+    async def _fire(self, *details: Any) -> None:
+        """Calls an event's listeners, and rolls back the transactions that they leave open."""
         worker = self.worker
-        worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step)))
-        if self.running:  # an open transaction may be theirs
+        worker._retire_on_exit(await worker._runner.afire(*worker._listeners_and_event(*details)))
+        if self.running:  # an open transaction may belong to a running job
             return
         for rollback in worker._transactions.rollbacks(last=True, failed=False, awaited=True):
             result = await worker._runner.acall(rollback.run)
-            if connection := worker._after_rollback(rollback, *result):
+            if connection := worker._handle_rollback_result(rollback, *result):
                 log_open_transaction(connection)
 
     def _is_concurrent(self, handler_index: int) -> bool:

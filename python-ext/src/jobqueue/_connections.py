@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Executes statements on the connections that Queue.using() accepts. Imports no client library."""
+"""Executes SQL on a database connection of the application, whichever library it comes from.
+
+queue.using(connection).push(...) stores a job inside the application's own transaction. For that,
+client_of() wraps the connection in a uniform Client. The libraries are optional, so they are looked
+up in sys.modules and never imported.
+"""
 from __future__ import annotations
 
 import sys
@@ -9,18 +14,18 @@ from functools import partial
 from typing import Any, NamedTuple
 
 Parameters = tuple[Any, ...]
-_PQTRANS_IDLE = 0
+_PQTRANS_IDLE = 0  # libpq's status of a connection outside a transaction
 
 
 class Client(NamedTuple):
     """How to use one connection of the application."""
 
-    driver: str  # as in Queue.driver
-    paramstyle: str
+    driver: str  # "sqlite", "postgresql" or "mysql", as in Queue.driver
+    paramstyle: str  # "qmark" (?), "format" (%s) or "numeric" ($1)
     execute: Callable[[str, Parameters], Any]  # returns the rows, or an awaitable of them
     is_async: bool = False
-    # Whether the next statement may be part of a transaction. SQLAlchemy begins one by itself, and
-    # the clients of MySQL have no documented way to tell.
+    # Whether the next statement may be part of a transaction. The default is yes, because
+    # SQLAlchemy begins one by itself, and the clients of MySQL have no documented way to tell.
     in_transaction: Callable[[], bool] = lambda: True
 
 
@@ -36,7 +41,7 @@ def _is_django(value: Any) -> bool:
 
 
 def client_of(connection: Any) -> Client:
-    """Raises TypeError for an unsupported connection."""
+    """Returns the Client for a connection or session. Raises TypeError if it is unsupported."""
     if _is(connection, "sqlalchemy.orm", "scoped_session") or _is(
         connection, "sqlalchemy.ext.asyncio", "async_scoped_session"
     ):
@@ -56,7 +61,7 @@ def client_of(connection: Any) -> Client:
             partial(_execute_django, connection),
             in_transaction=partial(_django_in_transaction, connection),
         )
-    return _driver_client(connection)._replace(in_transaction=partial(_in_transaction, connection))
+    return _plain_client(connection)._replace(in_transaction=partial(_in_transaction, connection))
 
 
 def _django_in_transaction(wrapper: Any) -> bool:
@@ -66,6 +71,7 @@ def _django_in_transaction(wrapper: Any) -> bool:
 
 
 def _in_transaction(connection: Any) -> bool:
+    """Whether the next statement on a plain connection may be part of a transaction."""
     if _is(connection, "sqlite3", "Connection"):
         return connection.in_transaction or _needs_begin(connection)
     if _is(connection, "asyncpg", "Connection"):
@@ -77,7 +83,8 @@ def _in_transaction(connection: Any) -> bool:
     return True
 
 
-def _driver_client(connection: Any) -> Client:
+def _plain_client(connection: Any) -> Client:
+    """Returns the Client for a connection that neither Django nor SQLAlchemy wraps."""
     if _is(connection, "sqlite3", "Connection"):
         return Client("sqlite", "qmark", partial(_execute_sqlite, connection))
     if _is(connection, "asyncpg", "Connection"):  # also true for a pool's proxy
@@ -104,7 +111,10 @@ def _driver_client(connection: Any) -> Client:
 
 
 def identity_of(connection: Any) -> Any:
-    """Returns an object that is replaced when the application selects another database."""
+    """Returns an object that is replaced when the application selects another database.
+
+    While it stays the same, a push need not check again that the database is the job store's.
+    """
     if _is(connection, "sqlalchemy.orm", "Session"):
         return connection.get_bind()
     if _is_django(connection):
@@ -113,7 +123,7 @@ def identity_of(connection: Any) -> Any:
 
 
 def values_of(rows: Iterable[Any]) -> list[bytes | None]:
-    """Flattens the rows into the form that the C extension expects (see _view.py)."""
+    """Returns all cells, row by row, as bytes or None, which the C extension expects."""
     return [
         value if value is None or isinstance(value, bytes) else str(value).encode()
         for row in rows
@@ -128,8 +138,11 @@ def _execute(make_cursor: Callable[[], Any], sql: str, parameters: Parameters) -
 
 
 def _needs_begin(db: Any) -> bool:
-    """Whether sqlite3 would begin a transaction for an INSERT. It does not for a SAVEPOINT, and
-    releasing that savepoint would commit the push."""
+    """Whether a push must execute BEGIN itself on this sqlite3 connection.
+
+    Without autocommit, sqlite3 begins a transaction before an INSERT, but not before the SAVEPOINT
+    that a push uses. Releasing that savepoint would then commit the push.
+    """
     commits_at_once = db.isolation_level is None or getattr(db, "autocommit", None) is True
     return not commits_at_once and not db.in_transaction
 

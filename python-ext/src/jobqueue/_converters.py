@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Converters between values of one declared type and the language-neutral values of a payload.
 
-_arguments.py selects the converter for an annotation. doc/reference/payload.md specifies the
-stored forms. A payload cannot name a class. Only the classes in annotations and those in _TAGGED
-are constructed.
+For a task parameter of type UUID, encode() returns a string, its stored form, and decode() returns
+the UUID again. _arguments.py selects the converter for an annotation, and doc/reference/payload.md
+specifies the stored forms. PHP can push jobs too, so decode() also accepts what PHP produces.
+
+If the annotation does not determine the type, the stored form has a tag: {"$py:UUID": "..."}.
+Unlike a pickle, a payload cannot name any class that it likes. Only the classes in annotations and
+those in _TAGGED are constructed.
 """
 from __future__ import annotations
 
@@ -47,7 +51,7 @@ def type_name(value: Any) -> str:
     return "None" if value is None else type(value).__name__
 
 
-def _at(key: Any, convert: Callable[[Any], Any], value: Any) -> Any:
+def _convert_at(key: Any, convert: Callable[[Any], Any], value: Any) -> Any:
     """Converts an element of a container, and adds its key to the path of a mismatch."""
     try:
         return convert(value)
@@ -57,7 +61,7 @@ def _at(key: Any, convert: Callable[[Any], Any], value: Any) -> Any:
 
 
 def _sorted(items: list[Any]) -> list[Any]:
-    """Orders the elements of a set, so that equal sets have the same payload and fingerprint."""
+    """Orders the elements of a set, so that equal sets always give the same payload."""
     try:
         return sorted(items)
     except TypeError:
@@ -69,7 +73,9 @@ class Converter:
 
     name = "Any"  # the declared type, for messages
     cls: Any = object  # the class of the declared values
-    stored: Any = object  # the class of the values that encode() returns
+    # The class, or tuple of classes, of the stored form. A Union first offers a stored value to the
+    # members for which it matches.
+    stored: Any = object
 
     def encode(self, value: Any) -> Any:
         """Returns the stored form of a value, or raises Mismatch."""
@@ -87,18 +93,19 @@ class Converter:
         return Mismatch(self.name, type_name(value) + (f" ({reason})" if reason else ""))
 
 
-_ignored: contextvars.ContextVar[list[str]] = contextvars.ContextVar("ignored")
+# Collects the unknown fields that Record.decode() skips during decode_with_ignored().
+_ignored_fields: contextvars.ContextVar[list[str]] = contextvars.ContextVar("ignored")
 
 
 def decode_with_ignored(converter: Converter, stored: Any) -> tuple[Any, list[str]]:
     """Decodes a value. Also returns the stored fields that their classes do not declare."""
     if not isinstance(stored, (dict, list)):
         return converter.decode(stored), []
-    token = _ignored.set([])
+    token = _ignored_fields.set([])
     try:
-        return converter.decode(stored), _ignored.get()
+        return converter.decode(stored), _ignored_fields.get()
     finally:
-        _ignored.reset(token)
+        _ignored_fields.reset(token)
 
 
 class Lazy(Converter):
@@ -123,7 +130,7 @@ class Lazy(Converter):
 
 
 class Native(Converter):
-    """A type that payloads have themselves."""
+    """A type that a payload holds without conversion: None, bool, int, float, str or bytes."""
 
     def __init__(self, cls: type) -> None:
         self.name = "None" if cls is NoneType else cls.__name__
@@ -136,7 +143,7 @@ class Native(Converter):
             return self.encode(value.value)
         if isinstance(value, self.cls) and not isinstance(value, bool):
             return value
-        if self.cls is float and type(value) is int and abs(value) <= 2**53:
+        if self.cls is float and type(value) is int and abs(value) <= 2**53:  # exact as a float
             return float(value)
         raise self.mismatch(value)
 
@@ -201,7 +208,8 @@ class DateTime(Converter):
 class FilePath(Converter):
     """A path of pathlib, stored as a string."""
 
-    stored = ()  # so that a string stays a string in `Path | str`
+    # No class matches, so a Union tries this member last and a string stays one in `Path | str`.
+    stored = ()
 
     def __init__(self, cls: type[PurePath]) -> None:
         self.name, self.cls = cls.__name__, cls
@@ -241,6 +249,7 @@ def _encode_time(value: time) -> str:
 
 
 def _encode_timedelta(value: timedelta) -> float:
+    # Beyond about 136 years, a float of seconds cannot be trusted to the microsecond.
     if abs(value) >= timedelta(seconds=2**32) and value.microseconds:
         raise ValueError("its microseconds would be lost")
     return value.total_seconds()
@@ -280,7 +289,8 @@ _TAGGED = {
 }
 _ESCAPED = "$py:dict"  # the tag of an application's dict that looks like a tagged value
 _TUPLE = "$py:tuple"  # only written if keeps_types is set
-# Set for a step's value, which the code that produced it goes on to use.
+# This is set while the result of job.step() is encoded. The handler continues with the decoded copy
+# of that result, so a tuple must stay a tuple, and a value that would change its type is rejected.
 keeps_types = contextvars.ContextVar("keeps_types", default=False)
 _SCALARS = frozenset((NoneType, bool, int, float, str, bytes))
 
@@ -308,6 +318,7 @@ class Untyped(Converter):
         if keeps_types.get():
             if type(value) is tuple:
                 return {_TUPLE: self._convert(self.encode, value)}
+            # This checks a dict's keys, or else the value itself. Recursion checks the elements.
             for part in value if isinstance(value, dict) else [value]:
                 if isinstance(part, (Enum, tuple)) or dataclasses.is_dataclass(part):
                     raise self.mismatch(part, "it would lose its type; declare the return type")
@@ -328,6 +339,7 @@ class Untyped(Converter):
             return _TAGGED[tag].decode(stored)
         if tag == _TUPLE and isinstance(stored, list):
             return tuple(self.decode(stored))
+        # What remains is an escaped dict, which is stored as [key, value].
         if isinstance(stored, list) and len(stored) == 2 and isinstance(stored[0], str):
             return {stored[0]: self.decode(stored[1])}
         raise self.mismatch(value, f"{_ESCAPED} requires a key and a value")
@@ -335,8 +347,13 @@ class Untyped(Converter):
     @staticmethod
     def _convert(convert: Callable[[Any], Any], items: Any) -> Any:
         if isinstance(items, dict):
-            return {k: v if type(v) in _SCALARS else _at(k, convert, v) for k, v in items.items()}
-        return [v if type(v) in _SCALARS else _at(i, convert, v) for i, v in enumerate(items)]
+            return {
+                k: v if type(v) in _SCALARS else _convert_at(k, convert, v)
+                for k, v in items.items()
+            }
+        return [
+            v if type(v) in _SCALARS else _convert_at(i, convert, v) for i, v in enumerate(items)
+        ]
 
 
 ANY = Untyped()
@@ -423,7 +440,7 @@ class Collection(Converter):
     def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
         if type(self._item) is Native and set(map(type, items)) == {self._item.cls}:
             return list(items)  # avoids two calls for each element of a long list of ids
-        return [_at(index, convert, item) for index, item in enumerate(items)]
+        return [_convert_at(index, convert, item) for index, item in enumerate(items)]
 
 
 class FixedTuple(Converter):
@@ -436,11 +453,11 @@ class FixedTuple(Converter):
 
     def encode(self, value: Any) -> Any:
         self._check(value, tuple)
-        return [_at(i, item.encode, value[i]) for i, item in enumerate(self._items)]
+        return [_convert_at(i, item.encode, value[i]) for i, item in enumerate(self._items)]
 
     def decode(self, value: Any) -> Any:
         self._check(value, list)
-        return tuple(_at(i, item.decode, value[i]) for i, item in enumerate(self._items))
+        return tuple(_convert_at(i, item.decode, value[i]) for i, item in enumerate(self._items))
 
     def _check(self, value: Any, cls: Any) -> None:
         self.require(value, cls)
@@ -461,7 +478,8 @@ class Mapping(Converter):
     def encode(self, value: Any) -> Any:
         self.require(value, self.cls)
         result = {
-            _at(k, self._encode_key, k): _at(k, self._item.encode, v) for k, v in value.items()
+            _convert_at(k, self._encode_key, k): _convert_at(k, self._item.encode, v)
+            for k, v in value.items()
         }
         if len(result) != len(value):
             raise self.mismatch(value, "two of its keys have the same stored form")
@@ -473,7 +491,8 @@ class Mapping(Converter):
             value = dict(enumerate(value))
         self.require(value, dict)
         result = self._concrete(
-            (_at(k, self._decode_key, k), _at(k, self._item.decode, v)) for k, v in value.items()
+            (_convert_at(k, self._decode_key, k), _convert_at(k, self._item.decode, v))
+            for k, v in value.items()
         )
         if len(result) != len(value):
             raise self.mismatch(value, "two of its keys are equal")
@@ -492,6 +511,7 @@ class Mapping(Converter):
         except Mismatch:
             if isinstance(key, int):
                 return self._key.decode(str(key))
+            # A 64-bit integer has at most 20 characters.
             if len(key) <= 20 and key.removeprefix("-").isdecimal():
                 return self._key.decode(int(key))
             raise
@@ -520,7 +540,9 @@ class Record(Converter):
         else:
             is_subclass = isinstance(value, self.cls)
             raise self.mismatch(value, is_subclass and "a subclass cannot be rebuilt")
-        return {name: _at(name, self._fields[name].encode, item) for name, item in value.items()}
+        return {
+            name: _convert_at(name, self._fields[name].encode, item) for name, item in value.items()
+        }
 
     def decode(self, value: Any) -> Any:
         # Queue.push() stores a named tuple as a list, and PHP does so with an empty array.
@@ -529,10 +551,12 @@ class Record(Converter):
                 value = dict(zip(self._fields, value, strict=False))
         self.require(value, dict)
         if unknown := value.keys() - self._fields.keys():  # a newer release may have added them
-            _ignored.get([]).extend(f"{self.name}.{name}" for name in unknown)
+            _ignored_fields.get([]).extend(f"{self.name}.{name}" for name in unknown)
             value = {name: item for name, item in value.items() if name not in unknown}
         self._check_names(value)
-        fields = {name: _at(name, self._fields[name].decode, item) for name, item in value.items()}
+        fields = {
+            name: _convert_at(name, self._fields[name].decode, item) for name, item in value.items()
+        }
         later = {name: fields.pop(name) for name in self._set_after_init if name in fields}
         try:
             result = self.cls(**fields)
@@ -555,9 +579,9 @@ _UNSET = "$py:unset"  # the key that lists the stored fields that were not set e
 def _model_fields(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, Any, str]]:
     """Yields (path in the stored form, model, name) for the fields of all models in a value."""
     items: Iterable[tuple[Any, Any]] = ()
-    if getattr(type(value), "__pydantic_root_model__", False):
+    if getattr(type(value), "__pydantic_root_model__", False):  # a RootModel
         yield from _model_fields(value.root, path)
-    elif hasattr(type(value), "__pydantic_root_model__"):
+    elif hasattr(type(value), "__pydantic_root_model__"):  # any other model
         items = list(value)
         yield from (((*path, name), value, name) for name, _ in items)
     elif dataclasses.is_dataclass(type(value)):
@@ -577,22 +601,24 @@ def _dotted(path: Iterable[Any]) -> str:
 class Model(Converter):
     """A pydantic model, stored as a map of its fields and validated by pydantic.
 
-    Unset fields keep their values, because a default factory could give the worker other ones.
+    Fields that the caller did not set are stored too, because a default factory could give the
+    worker other values. They are listed under _UNSET, so that decode() can restore
+    model_fields_set.
     """
 
     stored = dict
 
     def __init__(self, cls: Any) -> None:
         self.name, self.cls = cls.__name__, cls
-        self._core = importlib.import_module("pydantic_core")
+        self._pydantic_core = importlib.import_module("pydantic_core")
 
     def encode(self, value: Any) -> Any:
         if type(value) is not self.cls:
             raise self.mismatch(value)
         try:
             fields = value.model_dump(round_trip=True, by_alias=False)
-            stored = stored_form(fields, self._core.to_jsonable_python)
-        except self._core.PydanticSerializationError as error:
+            stored = stored_form(fields, self._pydantic_core.to_jsonable_python)
+        except self._pydantic_core.PydanticSerializationError as error:
             raise self.mismatch(value, error) from error
         stored = self._mark_unset(value, stored)
         # Secrets, excluded fields, serializers and validators can all change a value on the way.
@@ -607,13 +633,19 @@ class Model(Converter):
         return stored
 
     def _mark_unset(self, value: Any, stored: Any) -> Any:
+        """Returns `stored` with the paths of the unset fields, such as "address.zip", in _UNSET.
+
+        An unset field that is None is deleted from `stored` instead. pydantic allows the default in
+        `name: str = None`, but would reject None as a given value.
+        """
         unset = []
         for path, model, name in _model_fields(value):
             if name in model.model_fields_set:
                 continue
-            if getattr(model, name) is None:  # omitted, because `name: str = None` is not valid
+            if getattr(model, name) is None:
                 with contextlib.suppress(LookupError, TypeError):  # a serializer changed the form
-                    del functools.reduce(operator.getitem, path[:-1], stored)[name]
+                    stored_model = functools.reduce(operator.getitem, path[:-1], stored)
+                    del stored_model[name]
                     continue
             unset.append(_dotted(path))
         if not unset:
@@ -636,16 +668,17 @@ class Model(Converter):
             value = {}
         try:
             return self.cls.model_validate(value, strict=False, by_alias=False, by_name=True)
-        except self._core.ValidationError as error:
+        except self._pydantic_core.ValidationError as error:
             first = error.errors()[0]
             found = f"{type_name(first['input'])} ({first['msg']})"
             raise Mismatch(f"a valid {self.name}", found, first["loc"]) from None
 
 
-_results: contextvars.ContextVar[dict[Any, Any]] = contextvars.ContextVar("results")
+# Maps (method, union, id(value)) to (result, Mismatch or None, value).
+_union_cache: contextvars.ContextVar[dict[Any, Any]] = contextvars.ContextVar("results")
 
 
-def _once(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+def _memoized(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     """Makes each union convert a container only once during the outermost union's conversion.
 
     Every member that a union tries converts the nested values again. Without this, the work would
@@ -655,12 +688,12 @@ def _once(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     def convert_once(union: Any, value: Any) -> Any:
         if not isinstance(value, (dict, list, tuple)):
             return convert(union, value)
-        if (results := _results.get(None)) is None:
-            token = _results.set({})
+        if (results := _union_cache.get(None)) is None:
+            token = _union_cache.set({})
             try:
                 return convert(union, value)
             finally:
-                _results.reset(token)
+                _union_cache.reset(token)
         key = convert, union, id(value)
         if key not in results:  # the entry keeps the value alive, so that its id is not reused
             try:
@@ -676,7 +709,11 @@ def _once(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 
 
 class Union(Converter):
-    """One of several types. A stored value belongs to the first that fits, unless it has a tag."""
+    """One of several types, its members.
+
+    A stored value is decoded by the member that its tag names, or else by the first that fits. If
+    none fits and only one was plausible, that member's more precise Mismatch is raised.
+    """
 
     def __init__(self, name: str, members: list[Converter]) -> None:
         self.name, self._declared = name, members
@@ -691,9 +728,10 @@ class Union(Converter):
             members += member._members if isinstance(member, Union) else [member]
         return sorted(members, key=lambda member: member.cls is not NoneType)
 
-    @_once
+    @_memoized
     def encode(self, value: Any) -> Any:
         failures = []
+        # A member of exactly the value's class is tried first.
         for member in sorted(self._members, key=lambda member: member.cls is not type(value)):
             try:
                 stored = member.encode(value)
@@ -708,10 +746,10 @@ class Union(Converter):
         if member := self._tagged_member(value):
             return member.decode(*value.values())
         result, ignored = self._decode_closest(value)
-        _ignored.get([]).extend(ignored)
+        _ignored_fields.get([]).extend(ignored)
         return result
 
-    @_once
+    @_memoized
     def _decode_closest(self, value: Any) -> Any:
         """Returns decode_with_ignored() of the first member that ignores the fewest fields."""
         failures, candidates = [], []

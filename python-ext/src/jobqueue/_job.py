@@ -1,5 +1,17 @@
 # SPDX-License-Identifier: MIT
-"""The methods of Job that set its outcome or check their arguments. steps.py has the others."""
+"""The methods of Job that are written in Python, except for those in steps.py.
+
+Job is a class of the C extension, to which add_methods() copies them. Most set the outcome of the
+attempt: done, failed or released. job._kind says where a Job came from:
+
+    "handler"   A worker passed it to a handler, and stores the outcome when that ends.
+    "reserved"  Queue.reserve() returned it, and the outcome is stored at once.
+    "event"     It only describes a job to a listener.
+
+A job is owned for a limited time, its lease. A dead job has failed permanently. A step is a part of
+a handler whose result is stored, and its undo is a function that reverses it. A flow is a chain,
+batch or graph of jobs, which are its members.
+"""
 from __future__ import annotations
 
 import inspect
@@ -23,7 +35,8 @@ def add_methods(cls: type) -> None:
             setattr(Job, name, method)
 
 
-def _require_undecided(job: Job, method: str) -> None:
+def _check_may_set_outcome(job: Job, method: str) -> None:
+    """Raises RuntimeError or LeaseLost unless `method` may set the job's outcome now."""
     if job._kind == "event":
         raise RuntimeError(f"{method}(): the job of an event is read-only")
     if job._lease_lost:
@@ -41,16 +54,16 @@ def _require_undecided(job: Job, method: str) -> None:
 def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> None:
     if error is not None and not isinstance(error, BaseException):
         raise TypeError(f"{method}(): error must be an exception or None, got {error!r}")
-    _require_undecided(job, method)
+    _check_may_set_outcome(job, method)
     if error is not None:
         record_error(job, error)
         if isinstance(ungrouped(error), StepError):
-            job._give_up()
+            job._give_up()  # if the job is now dead, its undos run first
     job._set_outcome(_core.OUTCOME_FAILED, delay, None)
 
 
 class JobMethods:
-    """A part of Job."""
+    """Holds methods for add_methods(). In each of them, `self` is a Job."""
 
     __slots__ = ()
 
@@ -66,14 +79,20 @@ class JobMethods:
         """
         if error is not None:
             return _fail_attempt(self, "release", delay, error)
-        _require_undecided(self, "release")
+        _check_may_set_outcome(self, "release")
         if self._kind == "reserved" and self._run is not None and self.is_undoing():
-            self._check_undos()  # a job that cannot reach its undo must not be released forever
+            # This fails the job if it has not reached the step to undo. It could otherwise be
+            # released and run again forever.
+            self._check_undos()
         self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
 
     def throttle(self: Any, delay: Seconds) -> None:
-        """Pauses the job's group, or else its name, and releases the job without counting that."""
-        _require_undecided(self, "throttle")
+        """Releases the job and pauses similar jobs for `delay`, as after an HTTP 429.
+
+        The pause applies to the job's group or, without one, to all jobs of its name. The release
+        is not counted in `releases`.
+        """
+        _check_may_set_outcome(self, "throttle")
         self._throttle(delay)
         self.release(delay)
 
@@ -85,9 +104,11 @@ class JobMethods:
         """
         if not isinstance(reason, (str, BaseException)):
             raise TypeError("fail(): reason must be a string or an exception")
-        _require_undecided(self, "fail")
+        _check_may_set_outcome(self, "fail")
         if is_replaying_to_undo(self):
-            return  # an outcome would keep another branch from running the undo
+            # The job has already failed, and runs again only to reach an undo. An outcome would
+            # keep another asyncio task of the handler from running that undo.
+            return
         record_error(self, reason)
         if undo and self._has_steps:
             self._give_up()
@@ -96,7 +117,7 @@ class JobMethods:
 
     def delete(self: Any) -> None:
         """Marks the job as done, even if the handler raises afterwards."""
-        _require_undecided(self, "delete")
+        _check_may_set_outcome(self, "delete")
         self._set_outcome(_core.OUTCOME_DONE, None, None)
 
     def done(self: Any, result: Any = None) -> None:
@@ -106,7 +127,7 @@ class JobMethods:
         is raised and the job stays reserved. Raises LeaseLost if this attempt no longer owns the
         job.
         """
-        _require_undecided(self, "done")
+        _check_may_set_outcome(self, "done")
         self._set_outcome(_core.OUTCOME_DONE, None, result)
 
     def retry(self: Any, delay: Seconds | None = None, error: BaseException | None = None) -> None:

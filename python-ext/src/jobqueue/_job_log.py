@@ -17,49 +17,54 @@ from contextvars import ContextVar
 from ._core import Job
 
 current_job: ContextVar[Job | None] = ContextVar("job", default=None)
-# The job that has a child process to itself, for threads that do not inherit the variable.
+# The job that has a worker's child process to itself. Unlike current_job, this global is also
+# visible in the threads that the job starts.
 exclusive_job: Job | None = None
 
 # These report the job's outcome, which is stored anyway.
 _IGNORED_LOGGERS = {"jobqueue.attempts", "django.tasks", "django_tasks", "celery.app.trace"}
-# A record can propagate through several of the copied loggers.
+# The records that are already in a job's log. One record can propagate to several JobLogHandlers.
 _copied: weakref.WeakSet[logging.LogRecord] = weakref.WeakSet()
 
 
 class JobLogHandler(logging.Handler):
-    """Writes a record to the job's log as the first of a logger's handlers that accepts it does.
+    """Copies a logger's records to the log of the running job.
 
-    It borrows that handler's level, filters and formatter, so that what they hide stays hidden.
+    It finds the first of the logger's other handlers that accepts the record, and borrows that
+    handler's level, filters and formatter, so that what they hide stays hidden.
     """
 
     def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
         self.logger = logger
         self.copies_forwarded = False  # whether to copy even if _is_forwarding()
-        self._notified_attempt: tuple[str, int] | None = None  # the last one told of missing lines
+        # The last attempt whose log got the notice about missing lines, as (job.id, job.fence). The
+        # fence is a number that increases with each delivery of a job.
+        self._notified_attempt: tuple[str, int] | None = None
 
     def emit(self, record: logging.LogRecord) -> None:
         if not (job := _job_of(record)):
             return
-        skipped = None
+        skipped_handler = None
         with suppress(Exception):  # the other handler reports a record that cannot be formatted
             for handler in self.logger.handlers:
                 if _is_forwarding(handler) and not self.copies_forwarded:
-                    skipped = type(handler).__name__
+                    skipped_handler = type(handler).__name__
                 elif accepted := _filter(handler, record):
                     _copied.add(record)
                     job.log(_format(handler, accepted))
                     return
-            is_default = self.logger is logging.getLogger()
-            if skipped and is_default and self._notified_attempt != (job.id, job.fence):
+            is_root = self.logger is logging.getLogger()
+            if skipped_handler and is_root and self._notified_attempt != (job.id, job.fence):
                 self._notified_attempt = job.id, job.fence
                 job.log(
-                    f"Log lines are missing, because the handlers behind {skipped} might redact "
-                    'them. To copy them anyway, add "root" to job_loggers.'
+                    f"Log lines are missing, because the handlers behind {skipped_handler} might "
+                    'redact them. To copy them anyway, add "root" to job_loggers.'
                 )
 
 
 def _job_of(record: logging.LogRecord) -> Job | None:
+    """Returns the job whose log should get the record, or None if it is not to be copied."""
     if record.name in _IGNORED_LOGGERS or record in _copied:
         return None
     return exclusive_job or current_job.get()
@@ -83,7 +88,7 @@ def _filter(handler: logging.Handler, record: logging.LogRecord) -> logging.LogR
 
 
 def _format(handler: logging.Handler, record: logging.LogRecord) -> str:
-    """Leaves out the traceback, which would displace the lines before it."""
+    """Formats the record without its traceback, which would fill the job's small log."""
     record = copy.copy(record)
     if record.exc_text:  # from the formatter's first call, or from a filter that redacts it
         record.exc_text = record.exc_text.rstrip().rpartition("\n")[2]
@@ -93,7 +98,10 @@ def _format(handler: logging.Handler, record: logging.LogRecord) -> str:
 
 
 def _copy_last_resort(record: logging.LogRecord) -> bool:
-    """logging.lastResort is the default log of an application that has configured none."""
+    """A filter that copies the records of logging.lastResort, and lets all of them pass.
+
+    Python uses that handler if the application has not configured logging.
+    """
     if (job := _job_of(record)) and logging.lastResort:
         with suppress(Exception):
             job.log(_format(logging.lastResort, record))
@@ -107,6 +115,7 @@ class JobLog:
         self._handlers = [JobLogHandler(logging.getLogger())]
 
     def add_loggers(self, names: Iterable[str]) -> None:
+        """Applies job_loggers. Naming the root logger also copies the records that it forwards."""
         if isinstance(names, str) or not isinstance(names, Iterable):
             raise TypeError(f"job_loggers: expected a list of names, got {type(names).__name__}")
         default = self._handlers[0]
@@ -122,10 +131,10 @@ class JobLog:
             logging.lastResort.addFilter(_copy_last_resort)
 
     def attach(self) -> None:
-        """Runs before each attempt, because the application may have configured logging again.
+        """Adds each JobLogHandler to its logger, or removes it if the logger has no other handler.
 
-        A JobLogHandler is never a logger's only one, which would disable basicConfig() and
-        lastResort.
+        As the only handler, it would disable basicConfig() and lastResort. This runs before each
+        attempt, because the application may have configured logging again.
         """
         for handler in self._handlers:
             if present := handler.logger.handlers:
@@ -135,7 +144,10 @@ class JobLog:
                     handler.logger.removeHandler(handler)
 
     def _on_root_record(self, record: logging.LogRecord) -> bool:
-        """Functions such as logging.warning() call basicConfig() in the middle of an attempt."""
+        """A filter that lets all records pass, and serves only to call attach() in time.
+
+        logging.warning() and the like can add the first handler in the middle of an attempt.
+        """
         self.attach()
         return True
 

@@ -26,8 +26,10 @@ from .queue import Queue
 
 PUSH_METHODS = "push", "push_many", "batch", "chain", "graph", "signal"
 
-current_label = ContextVar("label", default=0)  # of the push in progress, if it is through a view
-_labels = itertools.count(1)  # for all testers, because a connection may outlast a test
+# The label of the push in progress, or 0 if it did not come through Queue.using().
+current_label = ContextVar("label", default=0)
+# All testers share this counter, because a connection may outlast a test.
+_labels = itertools.count(1)
 
 
 class MemoryTransactions:
@@ -38,7 +40,7 @@ class MemoryTransactions:
         self._detector = RollbackDetector(at_exit)
         self._administer = queue._administer
         self._lock = threading.RLock()
-        self._is_writing = False
+        self._is_writing = False  # a labelled push is in progress; its listeners may use the Queue
         methods: dict[str, Any] = {"using": partial(_View, queue, self._detector)}
         for name in "push", "_push_chunk", "_create_flow", "_signal":
             methods[name] = partial(self._write, getattr(queue, name))
@@ -46,7 +48,7 @@ class MemoryTransactions:
             methods[name] = partial(self._read, getattr(queue, name))
         at_exit.enter_context(patch.multiple(queue, **methods))
 
-    def check(self) -> None:
+    def apply_rollbacks(self) -> None:
         """Undoes the pushes that have been rolled back."""
         with self._lock:
             if self._is_writing:
@@ -56,12 +58,13 @@ class MemoryTransactions:
                 self.rolled_back.add(label)
 
     def _read(self, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
-        self.check()
+        self.apply_rollbacks()
         return method(*args, **options)
 
     def _write(self, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+        """Calls a push method, and has the store remember its writes under the current label."""
         with self._lock:
-            self.check()
+            self.apply_rollbacks()
             if self._is_writing or not current_label.get():
                 return method(*args, **options)
             self._administer("label_writes", current_label.get())
@@ -70,11 +73,11 @@ class MemoryTransactions:
                 return method(*args, **options)
             finally:
                 self._is_writing = False
-                self._administer("label_writes", 0)
+                self._administer("label_writes", 0)  # ends the labelling
 
 
 class _View:
-    """Stands for the result of Queue.using()."""
+    """What Queue.using() returns in a test: a proxy of the Queue that labels each push."""
 
     def __init__(self, queue: Queue, detector: RollbackDetector, connection: Any) -> None:
         self._queue = queue
@@ -93,7 +96,9 @@ class _View:
 
     @contextmanager
     def _new_label(self) -> Iterator[int]:
-        self._queue._store_committed()  # earlier pushes that waited for a commit get no label
+        # Django's earlier pushes may have waited for a commit. They are stored first, so that they
+        # do not get this label.
+        self._queue._store_committed()
         token = current_label.set(next(_labels))
         try:
             yield current_label.get()

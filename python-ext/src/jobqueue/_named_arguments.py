@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Copies the arguments of a Django or Celery task for the entry "$arguments" of its payload.
+"""Lets operators see, search and edit the arguments of a Django or Celery task.
 
-Operators see this copy and select jobs by it. The task itself never reads it. Their changes
-are also in the entry "$edits", which is applied to the call before the task runs.
+Those frameworks serialize a call in their own way, so the payload gets a plain copy under the key
+"$arguments". For send(7, {"lang": "de"}), it could be {"user": 7, "options.lang": "de"}. The task
+itself never reads this copy.
+
+If an operator edits an argument, the payload also gets the new value under "$edits". apply_edits()
+puts such values into the real call before the task runs.
 """
 from __future__ import annotations
 
@@ -19,8 +23,8 @@ from uuid import UUID
 
 _MAX_ARGUMENTS = _MAX_ELEMENTS = 32
 _MAX_CHARACTERS = 128
-_OMITTED = object()
-POSITIONS = tuple(map(str, range(_MAX_ARGUMENTS)))
+_OMITTED = object()  # stands for a value that has no plain copy
+POSITIONS = tuple(map(str, range(_MAX_ARGUMENTS)))  # "0", "1", ...: for arguments without a name
 
 
 @lru_cache(maxsize=4096)
@@ -47,7 +51,7 @@ def named_arguments(
     arguments: dict[str, Any] = {}
     candidates = [*zip(names, args, strict=False), *kwargs.items()]
     for name, value in candidates:  # the list grows
-        if (copy := _copy(value)) is _OMITTED:
+        if (copy := _plain_copy(value)) is _OMITTED:
             if type(value) is dict:
                 candidates += _entries(name, value)
         elif type(name) is str and name.isprintable():
@@ -85,15 +89,16 @@ def apply_edits(
 
 
 def _restore_type(value: Any, old: Any) -> Any:
-    """Reverses _copy(), which turns some types into strings."""
+    """Gives an edited value the type of the `old` one, such as a UUID that was shown as text."""
     if type(value) is list and type(old) is list and old:
         return [_restore_type(each, old[min(i, len(old) - 1)]) for i, each in enumerate(value)]
-    if type(value) is not str or type(_copy(old)) is not str:
+    if type(value) is not str or type(_plain_copy(old)) is not str:
         return value
     return old.fromisoformat(value) if isinstance(old, (date, time)) else type(old)(value)
 
 
 def _entries(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:
+    """Returns the items of a dict argument as ("name.key", value), without nested dicts."""
     if is_celery_signature(value):  # the arguments of another task, which may be hidden
         return []
     return [
@@ -107,27 +112,28 @@ def is_celery_signature(value: dict[Any, Any]) -> bool:
     return "subtask_type" in value and "task" in value
 
 
-def _copy(value: Any, is_element: bool = False) -> Any:
+def _plain_copy(value: Any, is_element: bool = False) -> Any:
     """Returns the value as operators see it, or _OMITTED.
 
     It compares exact types where a subclass, such as Secret, may be serialized in its own way.
     """
     kind = type(value)
     if kind is int:
-        return value if -(2**63) <= value < 2**63 else _copy(Decimal(value))
+        return value if -(2**63) <= value < 2**63 else _plain_copy(Decimal(value))
     if kind is str:
         if len(value) > _MAX_CHARACTERS:
-            value = value[:_MAX_CHARACTERS] + "…"  # still too long, so it matches nothing
+            # The ellipsis keeps the text over the limit, so no filter takes it for a whole value.
+            value = value[:_MAX_CHARACTERS] + "…"
         # A payload cannot have lone surrogates, which Python uses for undecodable file names.
         return value if value.isascii() else value.encode(errors="backslashreplace").decode()
     if value is None or kind is bool or kind is float:
         return value
     if kind in (list, tuple, set, frozenset) and not is_element:
-        elements = [_copy(each, is_element=True) for each in islice(value, _MAX_ELEMENTS)]
+        elements = [_plain_copy(each, is_element=True) for each in islice(value, _MAX_ELEMENTS)]
         return _OMITTED if _OMITTED in elements else elements
     # isinstance() would evaluate a lazy object, such as Django's request.user.
     if issubclass(kind, Enum):
-        return _copy(value.value, is_element)
+        return _plain_copy(value.value, is_element)
     if issubclass(kind, (UUID, Decimal)):
-        return _copy(str(value))
+        return _plain_copy(str(value))
     return value.isoformat() if issubclass(kind, (date, time)) else _OMITTED

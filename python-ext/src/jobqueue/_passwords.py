@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Keeps the passwords of DSNs from error reporters, which record the repr() of local variables.
 
-A function that can raise holds a DSN only as a Dsn. It has no variable for a mapping that contains
-a password, such as Celery's app.conf.
+The package follows two rules in any function that can raise. It wraps a DSN in the class Dsn. It
+also never assigns a mapping that contains a password, such as Celery's app.conf, to a variable.
 """
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ import re
 import sys
 from typing import Any
 
-# Everything after these is hidden, because the password of a malformed DSN can be anywhere.
+# Matches from "://", from a mistyped ":/" before an "@", or from "password=" to the end. All of the
+# rest is hidden, because the password of a malformed DSN can be anywhere.
 _CREDENTIALS = re.compile(r"(:/+(?=.*@)|://|password\s*=).*", re.IGNORECASE | re.DOTALL)
 
 
@@ -22,7 +23,7 @@ class Dsn(str):
     """A string that may contain a DSN, and whose repr() has no password."""
 
     def __repr__(self) -> str:
-        return repr(_mask(self[:]))
+        return repr(_mask(self[:]))  # the slice is a plain str
 
 
 def hide_in_settings(settings: dict[str, Any]) -> None:

@@ -58,7 +58,7 @@ def instances(cls: Any) -> list[Any]:
 
 
 def sentry_client() -> Any:
-    """Returns None unless the application has initialized Sentry."""
+    """Returns Sentry's client, or None unless the application has initialized Sentry."""
     if get_client := _loaded("sentry_sdk", "get_client"):
         return client if (client := get_client()).is_active() else None
     hub = _loaded("sentry_sdk", "Hub")  # before version 2
@@ -100,7 +100,7 @@ def flush_files() -> None:
 
 
 def _flush_buffers() -> None:
-    """Flushes log handlers, files and Sentry."""
+    """Finds and remembers this process's files and log handlers, and flushes them and Sentry."""
     for item in instances((io.TextIOWrapper, io.BufferedWriter, logging.Handler)):
         with suppress(TypeError):  # not hashable
             (_log_handlers if isinstance(item, logging.Handler) else _files).add(item)
@@ -118,7 +118,11 @@ def _flush_buffers() -> None:
 
 
 def prepare_pool() -> str:
-    """Called before the first fork. Returns the name of a connected database client, or ""."""
+    """Closes Django's connections and flushes buffers. The C extension calls it before forking.
+
+    Returns the name of a database library, such as "psycopg", that still has an open connection
+    which the children would share, or "" if there is none.
+    """
     with _logging_errors("closing Django's database connections"):
         _close_django_connections()
     _flush_buffers()  # or every child would write their contents again
@@ -145,7 +149,7 @@ def django_connections() -> Any:
 
 
 def _close_django_connections() -> None:
-    """Django reconnects on the next query."""
+    """Closes the connections outside atomic() blocks. Django reconnects on the next query."""
     for connection in django_connections():
         if not connection.in_atomic_block:
             connection.close()
@@ -174,7 +178,8 @@ def enable_line_buffering() -> None:
         stream = getattr(sys, name)
         if hasattr(stream, "reconfigure"):
             stream.reconfigure(line_buffering=True)
-            # Python has cached that the master's output is a seekable file. A child has a pipe.
+            # A child's output is a pipe. If the master's was a file, the inherited stream still
+            # believes that it can seek, and must be replaced.
             if (
                 stream is getattr(sys, f"__{name}__")
                 and stream.seekable()
@@ -186,7 +191,8 @@ def enable_line_buffering() -> None:
 def _open_standard_stream(name: str, fd: int) -> None:
     old = getattr(sys, f"__{name}__")
     with suppress(OSError):
-        setattr(sys, name, open(fd, "w", 1, old.encoding, old.errors, closefd=False))
+        stream = open(fd, "w", buffering=1, encoding=old.encoding, errors=old.errors, closefd=False)
+        setattr(sys, name, stream)
 
 
 # ---- in a process that a handler has forked ------------------------------------------------
@@ -194,7 +200,9 @@ def _open_standard_stream(name: str, fd: int) -> None:
 
 def restore_signals() -> None:
     """Undoes the child's signal setup, so that multiprocessing can terminate the new process."""
-    signal.signal(signal.SIGURG, signal.SIG_DFL)
+    signal.signal(signal.SIGURG, signal.SIG_DFL)  # a child uses it to interrupt jobs
+    # The C library has changed these signals without Python's knowledge. Python still reports the
+    # earlier handlers, and setting them again puts them back into effect.
     for signal_number in MASTER_SIGNALS:
         handler = signal.getsignal(signal_number)
         if handler is not None:
@@ -267,4 +275,4 @@ def _flush_and_finish(finish: Callable[[], Any]) -> None:
         flush_output()
         finish()
     finally:
-        os._exit(1)
+        os._exit(1)  # reached only if finish() has not ended the process

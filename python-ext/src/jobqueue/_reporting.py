@@ -37,12 +37,13 @@ _attempt_log.addFilter(_replace_control_characters)
 # on standard error.
 _attempt_log.addHandler(logging.NullHandler())
 _PACKAGE_DIRECTORY = os.path.dirname(os.path.abspath(__file__)) + os.sep
-_TRACE_MAX = 60 * 1024
+_MAX_STACK_CHARACTERS = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
 _FRAME = re.compile(r'^  File "(.*)", line (\d+), in (.*)$', re.MULTILINE)
-# The reasons of dead jobs whose error is logged by their last attempt, not by log_dead_job().
-REASONS_OF_ATTEMPTS = (
+# If a job is dead (has failed permanently) for one of these reasons, its last attempt normally logs
+# the error. log_dead_job() then only warns, so that error trackers do not report it twice.
+REASONS_LOGGED_BY_ATTEMPT = (
     "attempts_exhausted",
     "crashed",
     "deadline_passed",
@@ -51,12 +52,12 @@ REASONS_OF_ATTEMPTS = (
     "undecodable",
     "undo_failed",
 )
-_CHAIN_MAX = 16
-_FRAMES_MAX = 100
-_STACKS_MAX = 64
+_MAX_CHAINED_EXCEPTIONS = 16
+_MAX_FRAMES = 100
+_MAX_CACHED_STACKS = 64
 # Formatting a stack parses the source of every frame, which takes longer than ten short jobs. When
 # a service is down, thousands of jobs fail at the same few places.
-_stacks: dict[tuple[object, ...], str] = {}
+_stack_cache: dict[tuple[object, ...], str] = {}
 
 
 def class_name(cls: type) -> str:
@@ -90,6 +91,7 @@ def _location(error: BaseException) -> str:
 
 
 def _format_stack(trace: TracebackType) -> str:
+    """Formats the frames of a traceback, with a cache that is keyed by their code positions."""
     positions: list[object] = []
     entry: TracebackType | None = trace
     while entry:
@@ -97,24 +99,29 @@ def _format_stack(trace: TracebackType) -> str:
         positions += code, code.co_filename, entry.tb_lasti, entry.tb_lineno
         entry = entry.tb_next
     key = tuple(positions)
-    if (text := _stacks.get(key)) is None:
-        if len(_stacks) >= _STACKS_MAX:
-            _stacks.clear()
-        text = _stacks[key] = "".join(traceback.format_tb(trace, limit=-_FRAMES_MAX))[:_TRACE_MAX]
+    if (text := _stack_cache.get(key)) is None:
+        if len(_stack_cache) >= _MAX_CACHED_STACKS:
+            _stack_cache.clear()
+        text = _stack_cache[key] = "".join(traceback.format_tb(trace, limit=-_MAX_FRAMES))[
+            :_MAX_STACK_CHARACTERS
+        ]
     return text
 
 
 def _format_exception(error: BaseException) -> str:
+    """Like traceback.format_exception(), but uses the cached stack for a simple exception."""
     trace = _skip_internal_frames(error.__traceback__)
-    # The hint "Did you mean" of these two errors depends on the frames.
-    is_special = isinstance(error, (BaseExceptionGroup, NameError, AttributeError))
-    if trace and not is_special and error.__cause__ is None and error.__context__ is None:
+    # A group has nested tracebacks. The hint "Did you mean" of the other two depends on the frames.
+    needs_full_formatting = isinstance(error, (BaseExceptionGroup, NameError, AttributeError))
+    is_chained = error.__cause__ is not None or error.__context__ is not None
+    if trace and not needs_full_formatting and not is_chained:
         summary = "".join(traceback.format_exception_only(type(error), error))
         return f"Traceback (most recent call last):\n{_format_stack(trace)}{summary}"
-    return "".join(traceback.format_exception(type(error), error, trace, limit=-_FRAMES_MAX))
+    return "".join(traceback.format_exception(type(error), error, trace, limit=-_MAX_FRAMES))
 
 
 def _format_traceback(error: BaseException) -> str:
+    """Returns the traceback to store, without passwords, or "" if it cannot be formatted."""
     try:
         text = _format_exception(error)  # the library truncates it, after masking secrets
         return _PASSWORD.sub(r"\1:***@", text) if "://" in text else text
@@ -122,17 +129,18 @@ def _format_traceback(error: BaseException) -> str:
         return ""
 
 
-def _reported(error: BaseException) -> BaseException:
-    """In `raise RetryAfter(...) from cause`, the cause is the failure."""
+def _underlying_error(error: BaseException) -> BaseException:
+    """Returns the cause in `raise RetryAfter(...) from cause`, and otherwise the error itself."""
     cause = error.__cause__
     return cause if isinstance(error, RetryAfter) and cause is not None else error
 
 
 def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     """Returns the class, message, file:line and traceback. Variable values are left out."""
+    # job.step() raises StepFailed in place of an earlier exception, whose details it carries.
     if isinstance(error, StepFailed) and error.error_class:
         return error.error_class, str(error), error._location, error._trace
-    cause = _reported(error)
+    cause = _underlying_error(error)
     return class_name(type(cause)), message_of(cause), _location(cause), _format_traceback(error)
 
 
@@ -168,14 +176,17 @@ def exception_chain(error: BaseException) -> list[BaseException]:
     """Returns the exception followed by its causes."""
     found: list[BaseException] = []
     current: BaseException | None = error
-    while current is not None and current not in found and len(found) < _CHAIN_MAX:
+    while current is not None and current not in found and len(found) < _MAX_CHAINED_EXCEPTIONS:
         found.append(current)
         current = current.__cause__ or current.__context__
     return found
 
 
 def ungrouped(error: BaseException) -> BaseException:
-    """Returns the stored failure that ended a TaskGroup, or else the error itself."""
+    """Returns the first StepError inside an ExceptionGroup, or else the error itself.
+
+    An asyncio.TaskGroup wraps the failure of job.astep(), which must still be recognised.
+    """
     for member in map(ungrouped, error.exceptions) if isinstance(error, ExceptionGroup) else ():
         if isinstance(member, StepError):
             return member
@@ -199,7 +210,7 @@ def log_open_transaction(connection: str) -> None:
 
 def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> None:
     """Logs a failed attempt. `cause` is the exception, or a description if there is none."""
-    error = None if isinstance(cause, str) else _reported(cause)
+    error = None if isinstance(cause, str) else _underlying_error(cause)
     with suppress(BaseException):  # a failing log handler must not change the job's outcome
         _attempt_log.log(
             logging.WARNING if isinstance(error, RetryAfter) else logging.ERROR,
@@ -222,13 +233,13 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
 
 
 def log_dead_job(info: JobInfo, cause: str) -> None:
-    """Logs an error, or only a warning if the job's last attempt logged one."""
+    """Logs a permanent failure as an error, or as a warning if the last attempt logged an error."""
     if info.reason == "cancelled":  # someone asked for this, possibly for a whole backlog
         log.info("Queue job %s %s was cancelled", info.name, info.id)
         return
     last = info.history[-1] if info.history else {}
     is_reported = (
-        info.reason in REASONS_OF_ATTEMPTS
+        info.reason in REASONS_LOGGED_BY_ATTEMPT
         and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
         and last["class"] != class_name(RetryAfter)
     )

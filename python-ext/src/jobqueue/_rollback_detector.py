@@ -25,7 +25,8 @@ from ._connections import _execute, _in_transaction, _is, _is_django, client_of,
 
 _CREATE = "CREATE TEMPORARY TABLE IF NOT EXISTS jobqueue_test_pushes (id INTEGER)"
 _INSERT = "INSERT INTO jobqueue_test_pushes VALUES (%s)"
-# Only a row shows the transaction id of a savepoint. xmin lacks the upper 32 bits.
+# This returns the id of the current subtransaction (savepoint), which PostgreSQL shows only as the
+# xmin of a row written in it. xmin lacks the upper 32 bits, which are taken from txid_current().
 _INSERT_POSTGRESQL = _INSERT + " RETURNING (txid_current() >> 32 << 32) + xmin::text::bigint"
 # Captures the verb of a transaction control statement, and the savepoint's name if it has one.
 _CONTROL = re.compile(
@@ -36,22 +37,22 @@ _CONTROL = re.compile(
 
 class _Savepoint(NamedTuple):
     name: str
-    labels_before: int
+    labels_before: int  # how many pushes of the transaction precede it
 
 
 class _Transaction:
     """Follows the commits, rollbacks and savepoints of a connection, from its first push."""
 
     def __init__(self, rolled_back: list[int]) -> None:
-        self.labels: list[int] = []
-        self.may_have_committed = False
+        self.labels: list[int] = []  # of the uncommitted pushes, oldest first
+        self.last_was_release = False
         self._savepoints: list[_Savepoint] = []
-        self._rolled_back = rolled_back
+        self._rolled_back = rolled_back  # the detector's list, to which this object appends
 
     def observe(self, sql: str) -> None:
         match = _CONTROL.match(sql.lower())
         verb, name = match.groups() if match else ("", "")
-        self.may_have_committed = verb == "release"  # SQLite needs no BEGIN before a savepoint
+        self.last_was_release = verb == "release"
 
         if verb == "savepoint":
             self._savepoints.append(_Savepoint(name, labels_before=len(self.labels)))
@@ -64,7 +65,11 @@ class _Transaction:
             self._savepoints.clear()
 
     def _find_savepoint(self, name: str) -> int | None:
-        """Returns None for an empty name, and for a savepoint from before the first push."""
+        """Returns the index of the newest savepoint with this name.
+
+        Returns None for an empty name, and for a savepoint from before the first push. In both
+        cases, the statement affects all known pushes and savepoints.
+        """
         indexes = [index for index, each in enumerate(self._savepoints) if each.name == name]
         return max(indexes, default=None)
 
@@ -85,8 +90,11 @@ class RollbackDetector:
     def __init__(self, at_exit: ExitStack) -> None:
         self._at_exit = at_exit
         self._rolled_back: list[int] = []
-        self._polls: list[Callable[[], None]] = []
-        self._watched: dict[Any, Any] = {}  # the state of a _watch method, by connection or address
+        self._polls: list[Callable[[], None]] = []  # each adds new rollbacks to _rolled_back
+        # Each _watch method keeps its state here, by connection, server pid or DSN. It is
+        # {transaction id: labels} for psycopg, a set of labels for MySQL, and otherwise a
+        # _Transaction.
+        self._watched: dict[Any, Any] = {}
 
     def take_rolled_back(self) -> list[int]:
         """Returns the labels that were rolled back since the last call, the latest first."""
@@ -136,6 +144,7 @@ class RollbackDetector:
                 for sql in statements:
                     transaction.observe(sql)
 
+            # SQLAlchemy always ends the innermost savepoint, so one name serves for all.
             for event, *statements in (
                 ("commit", "commit"),
                 ("rollback", "rollback"),
@@ -152,10 +161,15 @@ class RollbackDetector:
             transaction = self._watched[db] = _Transaction(self._rolled_back)
 
             def poll() -> None:
+                """Notices a transaction that has ended without a COMMIT or ROLLBACK statement.
+
+                Releasing the outermost savepoint commits if there was no BEGIN. Any other end, such
+                as closing the connection, is a rollback.
+                """
                 with suppress(sys.modules["sqlite3"].ProgrammingError):  # it is closed
                     if db.in_transaction:
                         return
-                transaction.observe("commit" if transaction.may_have_committed else "rollback")
+                transaction.observe("commit" if transaction.last_was_release else "rollback")
 
             def trace(sql: str) -> None:
                 poll()
@@ -193,7 +207,7 @@ class RollbackDetector:
         self._watch_transaction_id(db, label, await execute(_INSERT_POSTGRESQL, (label,)))
 
     def _watch_transaction_id(self, db: Any, label: int, rows: Any) -> None:
-        """PostgreSQL tells any connection how a transaction has ended."""
+        """Polls the status of the transaction whose id is in `rows`, on a separate connection."""
         is_psycopg2 = _is(db, "psycopg2.extensions", "connection")
         module = sys.modules["psycopg2" if is_psycopg2 else "psycopg"]
         if (dsn := db.dsn if is_psycopg2 else db.info.dsn) not in self._watched:
@@ -228,6 +242,7 @@ class RollbackDetector:
                     labels.difference_update(self._rolled_back)
 
             def poll_and_close(close: Callable[[], None]) -> None:
+                """Replaces db.close() to poll a last time, before the temporary table is lost."""
                 if db.open:
                     db.rollback()
                     poll()

@@ -2,8 +2,8 @@
 """Calls application code, synchronous or async, in a way that a timeout can interrupt.
 
 A worker runs handlers, listeners and hooks through its Runner. A timeout raises an exception in
-synchronous code, but only inside core.call(), so that it never hits the worker's own code. Async
-code is cancelled instead. Each call returns (True, result) or (False, exception).
+synchronous code, but only inside the C extension's core.call(), so that it never hits the worker's
+own code. Async code is cancelled instead. Each call returns (True, result) or (False, exception).
 """
 from __future__ import annotations
 
@@ -58,9 +58,14 @@ class Runner:
 
     def __init__(self, core: _core.Worker) -> None:
         self._core = core
-        self.cancelled = False  # the current job was interrupted by cancelling its task
-        self.blocks_caller_loop = False  # a coroutine called run_next(), so nothing can be awaited
-        self.awaited = False  # async code has run on the private loop since this was reset
+        # Whether an interrupt has cancelled the job's task. Attempt.run() reads and resets it.
+        self.cancelled = False
+        # Set while a coroutine calls Worker.run_next(). Its event loop is then blocked, and no
+        # other can run in this thread, so nothing can be awaited.
+        self.blocks_caller_loop = False
+        # Whether async code has run. The worker resets it before each job, and reads it to decide
+        # whether to look for open transactions in Django's thread for async code.
+        self.awaited = False
         self._loop: Any = None
         self._abandoned_thread = False  # a task was cancelled while it waited for a thread
 
@@ -82,8 +87,8 @@ class Runner:
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
         """Runs an awaitable as a task and returns (ok, result or exception).
 
-        A timeout or hard stop cancels the task. Raising from the signal handler, as for synchronous
-        code, could hit the event loop's own code and break the loop.
+        A timeout or forced stop cancels the task. Raising from the signal handler, as for
+        synchronous code, could hit the event loop's own code and break the loop.
         """
         if self.blocks_caller_loop:
             if inspect.iscoroutine(value):
@@ -129,7 +134,9 @@ class Runner:
             vars(loop)["run_in_executor"] = run
             asyncio.set_event_loop(loop)
             weakref.finalize(self, _close_quietly, loop, os.getpid())
-        else:  # one iteration, so that no leftover callback of an interrupted run stops the next
+        else:
+            # An interrupted run_until_complete() can leave a callback that would stop the loop
+            # during the next job. stop() and run_forever() run one iteration, which consumes it.
             self._loop.stop()
             self._core.call(self._loop.run_forever, ())
         return self._loop  # type: ignore[no-any-return]
@@ -156,17 +163,21 @@ class Runner:
     def fire(
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
-        """Calls the listeners in order.
+        """Calls the listeners in order. Returns the exception that ended the calls, or None.
 
-        SystemExit, or any exception if `stop_on_error` is set, skips the remaining listeners and
-        is returned. So is one from `looping` or `child.started`, which makes the worker back off.
-        Others are logged. A `looping` listener that returns False keeps jobs from starting.
+        An exception is normally logged, and the next listener is called. The calls end at
+        SystemExit, and at any exception if `stop_on_error` is set.
+
+        Two events are preconditions for running jobs: child.started (a process has started) and
+        `looping` (it is about to take jobs). An exception there also ends the calls, and the
+        process waits before it tries again. A `looping` listener that returns False keeps jobs from
+        starting until the next such event.
         """
-        steps = self._each_listener(listeners, event, stop_on_error)
+        calls_to_make = self._each_listener(listeners, event, stop_on_error)
         try:
-            listener = next(steps)
+            listener = next(calls_to_make)
             while True:
-                listener = steps.send(self.call(listener, event))
+                listener = calls_to_make.send(self.call(listener, event))
         except StopIteration as end:
             error: BaseException | None = end.value
             return error
@@ -193,11 +204,11 @@ class Runner:
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
         """fire() for code that already runs on the event loop."""
-        steps = self._each_listener(listeners, event, stop_on_error)
+        calls_to_make = self._each_listener(listeners, event, stop_on_error)
         try:
-            listener = next(steps)
+            listener = next(calls_to_make)
             while True:
-                listener = steps.send(await self.acall(listener, event))
+                listener = calls_to_make.send(await self.acall(listener, event))
         except StopIteration as end:
             error: BaseException | None = end.value
             return error
@@ -217,7 +228,8 @@ class Runner:
             elif event.name in ("looping", "child.started"):
                 error = value
                 cause = f"{class_name(type(error))}: {message_of(error)}"
-                if self._core.back_off(cause.encode(errors="replace")):
+                is_first_failure = self._core.back_off(cause.encode(errors="replace"))
+                if is_first_failure:
                     log_exception(f"a listener of {event.name}", error)
                 return error
             else:

@@ -16,6 +16,8 @@ from typing import Any
 from . import _core
 from .errors import InvalidSecret, QueueError
 
+# The format is "jq1.KEY_ID.DATA". KEY_ID is the start of the key's SHA-256, and DATA is the nonce
+# and the AES-GCM output in base64. Everything before DATA is called the prefix.
 CIPHERTEXT = re.compile(r"jq1\.[0-9a-f]{8}\.[A-Za-z0-9+/=]*")
 _PREFIX_SIZE, _NONCE_SIZE = len("jq1.01234567."), 12
 # Called, in any thread, whenever a secret has been revealed.
@@ -35,7 +37,7 @@ def _ciphers() -> dict[str, Any]:
     except ImportError as error:
         raise _configuration_error("cryptography is missing; pip install cryptography") from error
     keys = os.environ.get("JOBQUEUE_KEYS", "").replace(",", " ").split()
-    if keys and all(re.fullmatch("[A-Za-z0-9+/]{43}=", key) for key in keys):
+    if keys and all(re.fullmatch("[A-Za-z0-9+/]{43}=", key) for key in keys):  # 32 bytes each
         return {f"jq1.{hashlib.sha256(k).hexdigest()[:8]}.": aes(k) for k in map(b64decode, keys)}
     del keys
     raise _configuration_error(
@@ -84,7 +86,7 @@ class Secret(str):
                 listener()
             return data.decode(errors="surrogateescape")
         except (ValueError, import_module("cryptography.exceptions").InvalidTag):
-            pass  # its traceback can hold the unauthenticated plaintext
+            pass  # not chained, because its traceback can hold the unauthenticated plaintext
         raise InvalidSecret("Secret: authentication failed, because the ciphertext was changed")
 
     @classmethod

@@ -32,20 +32,28 @@ def save() -> tuple[Any, ...]:
 
 
 def restore(core: _core.Worker, saved: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Reinstalls the saved handlers and saves them again. No other job may be running."""
+    """Reinstalls the handlers from save(), and returns the snapshot to use from now on.
+
+    No other job may be running.
+    """
     core.reset_signals()  # first, so that a pending alarm cannot kill the process
     for number, handler in zip(saved[::2], saved[1::2], strict=True):
         if getsignal(number) is not handler:
-            if not callable(handler):  # until the library has reinstalled its own handler
+            # The C library may handle this signal, and SIG_DFL would briefly let it kill the
+            # process. It is blocked until the second reset_signals().
+            if not callable(handler):
                 signal.pthread_sigmask(signal.SIG_BLOCK, [number])
             signal.signal(number, handler or signal.SIG_DFL)
     saved = save()
-    core.reset_signals()
+    core.reset_signals()  # signal.signal() may have replaced the C library's own handlers
     return saved
 
 
 def enable_traces(core: _core.Worker) -> None:
-    """Lets the library take a stack trace when this child is killed or crashes."""
+    """Lets the C library take a Python stack trace when this process is killed or crashes.
+
+    The library raises a spare signal, on which faulthandler writes the trace to a pipe.
+    """
     # Valgrind reserves the last real-time signal, and macOS has none.
     number = getattr(signal, "SIGEMT", None) or signal.SIGRTMAX - 1
     reader, writer = os.pipe()
@@ -56,10 +64,13 @@ def enable_traces(core: _core.Worker) -> None:
 
 
 def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:
-    """Lets the signal handlers of a child raise only in application code.
+    """Wraps the signal handlers of a worker's child, so that they raise only in application code.
 
-    Elsewhere, an exception would lose the job that the child is starting or finishing. The
-    `inherited` handlers of the signals in `ignored` are not in effect, and must stay that way.
+    Elsewhere, an exception would lose the job that the child is starting or finishing.
+
+    `inherited` is the result of handlers() at the child's start. The C library has disabled the
+    signals in `ignored`, although Python still lists their inherited handlers. Those are skipped,
+    because wrapping them would enable them again.
     """
     for number, before, handler in zip(_SIGNALS, inherited, handlers(), strict=True):
         if callable(handler) and not (number in ignored and handler is before):
@@ -70,8 +81,8 @@ def _call_handler(core: _core.Worker, handler: Any, number: int, frame: Any) -> 
     try:
         handler(number, frame)
     except BaseException as error:
-        if core.is_in_call():
+        if core.is_in_call():  # application code is running
             raise
         log_exception("a signal handler", error)
         if isinstance(error, SystemExit):
-            core.retire("")
+            core.retire("")  # the child exits after its current job

@@ -45,9 +45,9 @@ class StepFunction:
                 self._first_parameter.annotation
             )
         if (typing.get_origin(annotation) or annotation) is step_class:
-            self._pass_step(*typing.get_args(annotation))
-        elif self._has_plain_step_parameter() and self._mismatch():
-            self._pass_step()
+            self._enable_step_parameter(*typing.get_args(annotation))
+        elif self._has_plain_step_parameter() and self._binding_error():
+            self._enable_step_parameter()
 
     def __call__(self, step: object) -> Any:
         if self.cursor:
@@ -55,14 +55,16 @@ class StepFunction:
         return self.function(*self.args, **self.kwargs)
 
     def result_conversion(self) -> Conversion:
+        """Returns the conversion for the return type. A class returns an instance of itself."""
         declared = self._signature.return_annotation if self._signature else Any
         declared = self.function if isinstance(self.function, type) else declared
         return Conversion(f'step "{self.name}"', "result", declared, self._scope)
 
     def prepare_as_undo(self, forward: StepFunction | None, may_be_async: bool) -> None:
-        """Raises TypeError before the step has any effect if its undo could not be called.
+        """Chooses the arguments of this undo. Raises TypeError if it could not be called.
 
-        `forward` is the function that this one reverses, or None for a call of child jobs.
+        This happens before the step has any effect. `forward` is the function that the undo
+        reverses, or None for job.call(), which runs other jobs instead of a function.
         """
         role = f'the undo of the step "{self.name}"'
         reject_generator(self.function, role)
@@ -70,17 +72,19 @@ class StepFunction:
             raise TypeError(f"{role} is async; await astep(), acall() or acall_all()")
 
         # `lambda step: ...` gets the Step, unless `step` is an ordinary parameter of `forward`.
-        is_ordinary_parameter = forward is not None and forward._has_step_argument()
+        is_ordinary_parameter = forward is not None and forward._has_own_argument_named_step()
         if self._has_plain_step_parameter() and not is_ordinary_parameter:
-            self._pass_step()
+            self._enable_step_parameter()
 
-        if mismatch := self._mismatch():
+        # If the step's arguments do not fit, the undo is called without them.
+        if mismatch := self._binding_error():
             self.args, self.kwargs = (), {}
-            if self._mismatch():
+            if self._binding_error():
                 expected = "the step's arguments or none" if forward else "only the Step or nothing"
                 raise TypeError(f"{role} must take {expected}: {mismatch}")
 
-    def _pass_step(self, cursor_type: Any = Any) -> None:
+    def _enable_step_parameter(self, cursor_type: Any = Any) -> None:
+        """Makes calls pass the Step first. Having a `cursor` conversion is what marks that."""
         self.cursor = Conversion(f'step "{self.name}"', "cursor", cursor_type, self._scope)
 
     def _has_plain_step_parameter(self) -> bool:
@@ -90,7 +94,8 @@ class StepFunction:
             return False
         return first.annotation is first.empty and first.default is first.empty
 
-    def _has_step_argument(self) -> bool:
+    def _has_own_argument_named_step(self) -> bool:
+        """Whether the first parameter is named `step`, but gets a value from the caller."""
         return bool(
             self._first_parameter
             and self._first_parameter.name == "step"
@@ -98,7 +103,7 @@ class StepFunction:
             and not self.cursor
         )
 
-    def _mismatch(self) -> str | None:
+    def _binding_error(self) -> str | None:
         """Returns why the arguments do not fit the parameters, or None."""
         try:
             if self._signature:

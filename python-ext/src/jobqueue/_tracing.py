@@ -23,9 +23,10 @@ def _sentry_headers(sdk: Any) -> dict[str, str]:
     return {"sentry-trace": sdk.get_traceparent() or "", "baggage": sdk.get_baggage() or ""}
 
 
-# By module name. If that module is loaded, the extension passes it to the function for each pushed
-# job, member and child job, and adds the result to the job's context. It stops at the first entry
-# that the context has already, or has no room for.
+# Functions that return the current trace headers, by the name of the module that they need. For
+# each pushed job, the C extension calls those whose module is loaded, with that module. It adds the
+# headers to job.context, a map of strings that is stored with the job, and stops at the first
+# header that is already there or does not fit.
 PROPAGATORS: dict[str, Callable[[Any], dict[str, str]]] = {"sentry_sdk": _sentry_headers}
 
 
@@ -53,11 +54,13 @@ def sentry_scope(job: Job | JobInfo, status: Callable[[], str] | None = None) ->
                 span = sdk.continue_trace(job.context, "queue.process", job.name, "task")
                 if status is not None and not isinstance(job, JobInfo):
                     stack.enter_context(sdk.start_transaction(span))
-                    stack.callback(_describe, span, job, job.age(), status)
+                    stack.callback(_set_transaction_data, span, job, job.age(), status)
         yield scope
 
 
-def _describe(transaction: Any, job: Job, waited: float, status: Callable[[], str]) -> None:
+def _set_transaction_data(
+    transaction: Any, job: Job, waited: float, status: Callable[[], str]
+) -> None:
     transaction.set_status(status())
     transaction.set_data("messaging.system", "jobqueue")
     transaction.set_data("messaging.destination.name", job.queue)

@@ -3,7 +3,7 @@
 
 A worker's process runs many jobs on the same connections, so such a transaction would keep its
 locks and take in the writes of later jobs. A subclass of _Client for each database library finds
-and ends it. Transactions, at the end of this file, decides when to do so.
+and ends it. The class Transactions, at the end of this file, decides when to do so.
 
 Only Django's connections and those passed to Worker.add_connection() are checked. The state comes
 from the client library, which is looked up in sys.modules and never imported.
@@ -27,7 +27,10 @@ from .errors import UncommittedTransaction
 
 
 class State(enum.IntEnum):
-    """Whether a connection is in a transaction, and who began it."""
+    """Whether a connection is in a transaction, and who began it.
+
+    The order matters. Only IDLE is false, and from IMPLICIT on a transaction is known to be open.
+    """
 
     IDLE = 0
     UNKNOWN = 1  # the client cannot tell; a rollback does no harm if it is idle
@@ -93,6 +96,7 @@ class _Psycopg(_Client):
 
     def state(self) -> State:
         if self.db.closed:
+            # For a lost connection, UNKNOWN causes a rollback, whose failure reveals the loss.
             return State.UNKNOWN if self._is_lost() else State.IDLE
         return _state(self.db.info.transaction_status != self._IDLE, self.db.autocommit)
 
@@ -143,6 +147,7 @@ class _PyMySQL(_Client):
         return state if state or autocommit else State.UNKNOWN
 
     def ping(self) -> None:
+        # `open` is False for both a lost and a closed connection, but only a second close() raises.
         if not self.db.open:
             try:
                 self.db.close()
@@ -167,12 +172,15 @@ class _Mysqlclient(_Client):
 
 class _Session(_Client):
     name = "a SQLAlchemy session"
-    # If begin_nested() starts the outer transaction too, SQLAlchemy reports that as a begin().
+    # The outer transactions that have had a savepoint. They do not count as explicit, because
+    # SQLAlchemy also reports the origin BEGIN if begin_nested() has started one implicitly.
     _had_savepoint: weakref.WeakSet[Any] = weakref.WeakSet()
 
     @staticmethod
     @cache
     def watch_savepoints() -> None:
+        """Starts to fill _had_savepoint. Because of @cache, only the first call has an effect."""
+
         def created(session: Any, transaction: Any) -> None:
             if transaction.nested:
                 _Session._had_savepoint.add(session.get_transaction())
@@ -220,7 +228,8 @@ class _ScopedSession(_Session):
                 return State.IDLE
         except Exception:  # its scope has ended, such as Flask's application context
             return State.IDLE
-        return self._state_of(self.db()) or State.UNKNOWN  # even an idle session is removed
+        # An idle session is reported as UNKNOWN, so that roll_back() removes it too.
+        return self._state_of(self.db()) or State.UNKNOWN
 
     def roll_back(self) -> None:
         try:
@@ -236,6 +245,7 @@ class _Django(_Client):
         self.name = f'the Django database "{db.alias}"'
 
     def _driver(self) -> _Client | None:
+        """Returns the client for the connection that Django wraps, or None if it is unknown."""
         cls = _client_class(self.db.connection)
         return cls(self.db.connection) if cls else None
 
@@ -283,7 +293,10 @@ def in_manual_django_transaction(connection: Any) -> bool:
 
 
 def end_django_transactions(implicit: bool = True) -> str | None:
-    """Rolls back in the calling thread. Names a connection that had an explicit transaction."""
+    """Rolls back this thread's Django transactions; without `implicit`, only the explicit ones.
+
+    Returns the name of a connection that had an explicit transaction, or None.
+    """
     name = None
     for client in map(_Django, django_connections()):
         state = client.state()
@@ -309,10 +322,11 @@ class Rollback(NamedTuple):
     """A rollback that the worker must run as application code, because it may block or be async."""
 
     run: Callable[[], Any]  # may return the name of a connection with an explicit transaction
-    explicit: str | None  # the name of the connection, if that is known in advance
+    explicit_connection: str | None  # the same name, if it is known before run()
 
 
 def _refuse_rollback(name: str) -> None:
+    """Stands in for a rollback that is unsafe. Its error makes the worker give up this process."""
     raise RuntimeError(
         f"the failed job shares its transaction on {name} with the code that set up this process, "
         "so a rollback could undo session settings; commit at the end of child.started"
@@ -320,20 +334,28 @@ def _refuse_rollback(name: str) -> None:
 
 
 class Transactions:
-    """The connections that one worker checks."""
+    """The connections that one worker checks.
+
+    Two kinds of transactions date from before the first job, and are exempt from rollbacks:
+
+    - The caller's: code that runs a worker in its own process, such as a test, had it open.
+    - The setup's: a listener of child.started, which prepares each process, began it implicitly.
+
+    While several async jobs run at once, nothing is rolled back, because another job may be using
+    the transaction.
+    """
 
     active: Transactions | None = None  # of the worker that runs jobs in this process
 
     def __init__(self) -> None:
         self.concurrent_jobs = 0  # running now
         self.overlapped = False  # jobs ran at once, so a transaction may be that of another job
-        # The connections of add_connection() by id(): a class, and a function that returns each.
-        self.named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}
+        # The connections of Worker.add_connection(), as {id(): (client class, reference to it)}.
+        self.registered: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}
         self._recent: list[Any] = []  # keeps new connections alive until they have been checked
-        # The ids of the connections that were in a transaction before the first job, and have not
-        # been seen idle since. The caller of an inline worker or child.started began it.
-        self._of_caller: set[int] = set()
-        self._of_setup: set[int] = set()
+        # The id() of each connection with an exempt transaction, until it is next seen idle.
+        self._begun_by_caller: set[int] = set()
+        self._begun_by_setup: set[int] = set()
 
     def add(self, db: Any) -> None:
         cls = _client_class(db)
@@ -345,63 +367,73 @@ class Transactions:
             )
         if issubclass(cls, _Session):
             _Session.watch_savepoints()
-        key, named = id(db), self.named
+        key, registered = id(db), self.registered
         if cls is _Sqlite:  # does not support weak references, so it is kept until it is closed
-            named[key] = cls, lambda: db
+            registered[key] = cls, lambda: db
         else:
-            named[key] = cls, weakref.ref(db, lambda _: named.pop(key, None))
+            registered[key] = cls, weakref.ref(db, lambda _: registered.pop(key, None))
         if self.concurrent_jobs <= 1:
             self._recent.append(db)
 
     def _clients(self) -> Iterator[_Client]:
+        """Yields the connections that can be checked now, and forgets those that are gone."""
         if self.concurrent_jobs <= 1:
-            for key, (cls, reference) in list(self.named.items()):
+            for key, (cls, reference) in list(self.registered.items()):
                 client = cls(reference())
                 if client.db is None or (isinstance(client, _Sqlite) and client.is_closed()):
-                    self.named.pop(key, None)
+                    self.registered.pop(key, None)
                 else:
                     yield client
         if "django.db" in sys.modules and not is_loop_running():  # where Django forbids queries
             yield from map(_Django, django_connections())
 
-    def _open(self) -> Iterator[tuple[_Client, State]]:
-        """Yields the connections that are not idle, except for those of the worker's caller."""
+    def _scan_open(self) -> Iterator[tuple[_Client, State]]:
+        """Yields the connections that are not idle, except for those in the caller's transaction.
+
+        It also ends the exemption of each connection that has left its transaction.
+        """
         for client in self._clients():
             state, key = client.state(), id(client.db)
             if state < State.IMPLICIT:
-                self._of_caller.discard(key)
-                self._of_setup.discard(key)
-            if state and key not in self._of_caller:
+                self._begun_by_caller.discard(key)
+                self._begun_by_setup.discard(key)
+            if state and key not in self._begun_by_caller:
                 yield client, state
 
     def ping(self) -> None:
-        """Raises if a named connection is lost."""
+        """Raises if a registered connection is lost."""
         for client in self._clients():
             client.ping()
 
-    def note_caller(self) -> None:
+    def exempt_caller_transactions(self) -> None:
         """Leaves the transactions that are open now, such as a test's, to the worker's caller."""
-        self._of_caller = {id(c.db) for c in self._clients() if c.state() >= State.IMPLICIT}
+        self._begun_by_caller = {id(c.db) for c in self._clients() if c.state() >= State.IMPLICIT}
 
-    def note_setup(self) -> None:
-        """Keeps a driver's implicit transaction, because a rollback would undo `SET search_path`."""
-        self._of_setup = {
+    def exempt_setup_transactions(self) -> None:
+        """Exempts the implicit transactions that child.started has left open outside ORM sessions.
+
+        A rollback would undo the settings that it has made, such as `SET search_path`.
+        """
+        self._begun_by_setup = {
             id(client.db)
-            for client, state in self._open()
+            for client, state in self._scan_open()
             if state is State.IMPLICIT and not isinstance(client, _Session)
         }
 
     def find_open(self) -> str | None:
         """Names a connection on which the running job is known to have a transaction."""
-        for client, state in self._open():
-            if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
+        for client, state in self._scan_open():
+            if state >= State.IMPLICIT and id(client.db) not in self._begun_by_setup:
                 return client.name
         return None
 
     def roll_back_failed_step(self) -> None:
-        """The step's transaction could lock the store in which its failure is recorded."""
-        for client, state in self._open():
-            if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
+        """Rolls back the job's transactions at once, after the function of job.step() has raised.
+
+        They could otherwise lock the database in which that failure is about to be stored.
+        """
+        for client, state in self._scan_open():
+            if state >= State.IMPLICIT and id(client.db) not in self._begun_by_setup:
                 with suppress(Exception):  # rollbacks() repeats it after the handler
                     client.roll_back()
 
@@ -411,23 +443,25 @@ class Transactions:
         Listeners and cleanups may still commit an implicit transaction, so it stays open until the
         `last` check, unless the job has `failed`. `awaited` means that async code has run.
         """
-        if not self.named and "django.db" not in sys.modules:
+        if not self.registered and "django.db" not in sys.modules:
             return
-        found = list(self._open())
+        found = list(self._scan_open())
+        # Leaving an explicit transaction open is itself a failure.
         failed = failed or any(state is State.EXPLICIT for _, state in found)
         for client, state in found:
-            if self.concurrent_jobs > 1:  # another one has started during a rollback
+            if self.concurrent_jobs > 1:  # another job has started during a rollback
                 return
-            if id(client.db) in self._of_setup:
+            if id(client.db) in self._begun_by_setup:
                 if failed:
-                    self._of_setup.discard(id(client.db))
+                    self._begun_by_setup.discard(id(client.db))
                     yield Rollback(partial(_refuse_rollback, client.name), None)
             elif last or failed:
                 yield Rollback(client.roll_back, client.name if state is State.EXPLICIT else None)
         if self.concurrent_jobs > 1:
             return
         if awaited and "django.db" in sys.modules and "asgiref.sync" in sys.modules:
-            # Async code uses Django in the thread of sync_to_async(), which has its own connections.
+            # Async code uses Django in the thread of sync_to_async(), which has its own
+            # connections.
             end = sys.modules["asgiref.sync"].sync_to_async(end_django_transactions)
             yield Rollback(partial(end, last or failed), None)
         if last:
@@ -441,7 +475,7 @@ class Transactions:
             for connection in django_connections():
                 if not connection.force_debug_cursor:  # set by assertNumQueries()
                     connection.queries_log.clear()
-                if id(connection) not in self._of_caller and not connection.in_atomic_block:
+                if id(connection) not in self._begun_by_caller and not connection.in_atomic_block:
                     connection.close_if_unusable_or_obsolete()
         except Exception as error:
             log_exception("closing Django's database connections", error)

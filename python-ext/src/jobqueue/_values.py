@@ -45,6 +45,7 @@ def in_zone(seconds: int, nanoseconds: int, offset: int, zone: str) -> datetime:
         from zoneinfo import ZoneInfo  # slow to import
 
         with contextlib.suppress(LookupError, OSError, TypeError, ValueError):
+            # When clocks go back, a local time occurs twice. The offset tells which one it is.
             for fold in (0, 1):
                 value = local.replace(tzinfo=ZoneInfo(zone), fold=fold)
                 if value.utcoffset() == utcoffset:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The result of Queue.using(connection): a view whose pushes join the application's transaction.
+"""The result of Queue.using(connection): a proxy whose pushes join the application's transaction.
 
 The C library composes the SQL of a push, and calls View._execute() to run each statement on the
 application's connection. That callback is synchronous. For an async connection, View.call()
@@ -39,7 +39,11 @@ _new_ids = itertools.count(1)
 
 
 def _id_of(connection: Any) -> int:
-    """Lets the library check each connection only once. The result of id() would be reused."""
+    """Returns a number for the connection that, unlike id(), is never reused for another.
+
+    The C library checks that a connection leads to the job store's database, and uses the number to
+    avoid repeating that check.
+    """
     try:
         return _ids.get(connection) or _ids.setdefault(connection, next(_new_ids))
     except TypeError:  # the class does not allow weak references
@@ -88,7 +92,7 @@ class View:
         return self.native()._push_chunk(items)
 
     def _create_flow(self, flow: _Flow) -> str:
-        return self.native()._store_flow(*flow, None, False)
+        return self.native()._store_flow(*flow, None, False)  # no preassigned id, not a dry run
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         return self.native()._signal(id, name, value, key)
@@ -111,23 +115,25 @@ class View:
         return self
 
     async def call(self, function: Callable[[], R], undo: None = None) -> R:
-        """Runs the function in a new thread, and its statements in the current asyncio.Task.
+        """Returns function(), a blocking push, while its SQL runs in the current asyncio task.
 
-        No statement can therefore follow a cancellation. A shared thread could be occupied by a
-        push that waits for the transaction of this task.
+        Because this task executes the statements, none can follow its cancellation. The function
+        gets a new thread, since a shared one could be occupied by a push that waits for this task's
+        transaction. `undo` is unused, and only matches the signature of CallThread.call().
         """
         if not self._client.is_async:  # such a connection may be tied to this thread
             return function()
         loop = asyncio.get_running_loop()
+        # The thread sends (sql, parameters, reply) for each statement, and None when it is done.
         requests: asyncio.Queue[tuple[str, Parameters, Future[Any]] | None] = asyncio.Queue()
         outcome: Future[R] = Future()
-        ended: Future[None] = Future()
+        task_ended: Future[None] = Future()
 
         def forward(sql: str, parameters: Parameters) -> Any:
             reply: Future[Any] = Future()
             loop.call_soon_threadsafe(requests.put_nowait, (sql, parameters, reply))
-            wait([reply, ended], return_when=FIRST_COMPLETED)
-            return reply.result(0)
+            wait([reply, task_ended], return_when=FIRST_COMPLETED)
+            return reply.result(timeout=0)  # raises if the task was cancelled before it replied
 
         def run() -> None:
             _forward.set(forward)
@@ -148,5 +154,5 @@ class View:
                 except Exception as error:
                     reply.set_exception(error)
         finally:
-            ended.set_result(None)
+            task_ended.set_result(None)
         return outcome.result()

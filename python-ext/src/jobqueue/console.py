@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""The command line. `jobqueue` and `python -m jobqueue` offer the commands of the C program."""
+"""The command line: `jobqueue` and `python -m jobqueue`.
+
+The C library parses the arguments and runs the commands. Only `work` needs Python, for which the
+library calls back to import the application's Worker and to run it.
+"""
 from __future__ import annotations
 
 import importlib
@@ -36,7 +40,7 @@ def _import_worker(source: str) -> Worker | int:
         module = importlib.import_module(name)
     except ModuleNotFoundError as error:
         if error.name is None or not (name + ".").startswith(error.name + "."):
-            raise
+            raise  # the module exists, but one of its own imports has failed
         return _usage_error(f'--app: no module named "{name}"')
     try:
         worker = operator.attrgetter(attribute)(module)
@@ -60,7 +64,8 @@ def _run_worker(worker: Worker, queues: list[str], overrides: Any) -> int:
     except ValueError as error:  # options that contradict each other are found only now
         return _usage_error(str(error))
     except QueueError as error:
-        if error.error_code != "unsupported":  # such as --preload=true with an open connection
+        # "unsupported" needs no traceback. An example is --preload=true with an open connection.
+        if error.error_code != "unsupported":
             raise
         print(f"error: {error}", file=sys.stderr)
         return 1
@@ -72,16 +77,17 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
     If `worker` is given, the `work` command runs it. To give an application its own command line,
     call sys.exit(jobqueue.console.run(sys.argv, worker)).
     """
-    given = worker
+    given = worker  # load() may replace `worker`
 
     def load(source: str, dsn: str | None) -> _core.Worker | int:
+        """Imports the worker of `--app`. Returns its C object, or an exit code after an error."""
         nonlocal worker
         dsn = dsn and Dsn(dsn)
         _prepare_work(dsn)
         try:
             loaded = _import_worker(source)
         except BaseException as error:
-            watch_traceback(error)
+            watch_traceback(error)  # with --reload, fixing one of these files causes a restart
             raise
         finally:
             watch_loaded_modules()
@@ -91,6 +97,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
         return worker._core
 
     def work(dsn: str | None, queues: list[str], overrides: Any) -> int:
+        """Runs the given or loaded worker with the command's options. Returns the exit code."""
         assert worker is not None
         dsn = dsn and Dsn(dsn)
         if given is not None:
@@ -108,7 +115,10 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
 
 
 def _prepare_work(dsn: str | None) -> None:
-    """Makes `dsn` the default of Queue(), and restores the signal handling that handlers expect."""
+    """Makes `dsn` the default of Queue(), and restores the signal handling that handlers expect.
+
+    main() lets SIGPIPE and SIGINT end the process, but jobs expect Python's usual exceptions.
+    """
     if dsn is not None:
         os.environ["JOBQUEUE_DSN"] = dsn
     if signal.getsignal(signal.SIGPIPE) == signal.SIG_DFL:

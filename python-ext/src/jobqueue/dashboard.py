@@ -7,8 +7,9 @@ from weakref import WeakKeyDictionary
 from . import _core
 from .queue import Queue
 
-# The dashboard has its own handle for each Queue, so that counting jobs never delays a push.
-_handles: WeakKeyDictionary[Queue, _core.Queue] = WeakKeyDictionary()
+# The dashboard uses a clone of each Queue with its own connection, so that counting jobs never
+# delays a push.
+_clones: WeakKeyDictionary[Queue, _core.Queue] = WeakKeyDictionary()
 
 
 class Dashboard:
@@ -40,18 +41,18 @@ class Dashboard:
         base_path is the URL path of the dashboard's page, such as "/admin/jobs". path_and_query is
         the percent-encoded path below it and the query string, as in "/api/jobs?limit=5". The page
         sends csrf_token in the header csrf_header with each POST request. body is the request's
-        body, which has the value of a signal.
+        body, such as the value to send with Queue.signal().
 
         user is who is signed in. It is recorded with the pauses and limits that the request sets.
 
         An invalid request or an unavailable store results in an error reply, not in an exception.
         """
         arguments = (method, path_and_query, base_path, csrf_header, csrf_token, body, *self._flags)
-        if self._queue.driver == "memory":  # it has only one handle
+        if self._queue.driver == "memory":  # a memory store cannot be opened twice
             return self._queue._dashboard(*arguments, user)
-        if (handle := _handles.get(self._queue)) is None:
-            handle = _handles.setdefault(self._queue, self._queue._clone())
+        if (clone := _clones.get(self._queue)) is None:
+            clone = _clones.setdefault(self._queue, self._queue._clone())
         try:
-            return handle._dashboard(*arguments, user)
+            return clone._dashboard(*arguments, user)
         finally:
-            handle.close()  # or every web process would keep an idle connection
+            clone.close()  # or every web process would keep an idle connection

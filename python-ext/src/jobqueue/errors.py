@@ -1,5 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors."""
+"""Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors.
+
+The store is the database that holds the jobs. A dead job has failed permanently or was cancelled. A
+flow is a chain, batch or graph of jobs.
+
+A step is a part of a handler whose result or failure is stored, and is replayed when the handler
+runs again (see steps.py). Its undo is a function that reverses it. The undos run if the job is
+cancelled or gives up, which means that it calls fail() or does not catch the failure of a step.
+"""
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -173,7 +181,10 @@ class SignalTimedOut(StepError, TimeoutError):
 
 
 class InvalidStepValue(PayloadError, NotRetryable):
-    """A result or cursor cannot be stored. A step with such a result is done all the same."""
+    """A step's result or checkpoint cannot be stored.
+
+    If it is the result, the step still counts as done, so its function does not run again.
+    """
 
     error_code = "invalid_step_value"
 
@@ -185,7 +196,7 @@ class InvalidSecret(QueueError, ValueError, NotRetryable):
 
 
 class StepFailed(StepError):
-    """The function of the step named `step` has failed permanently. It is the same in every run.
+    """The function of the step named `step` has failed permanently. Every later run gets this too.
 
     The message is the original exception's, and `error_class` names its class, such as "KeyError"
     or "shop.Declined". `code` is its `code` or `errno`, if that is an integer or a string. If
@@ -265,7 +276,11 @@ def _make(
     retryable: bool = False,
     driver: str = "",
 ) -> Exception:
-    """Returns the exception for the parts of a jobq_error."""
+    """Returns the exception for an error of the C library (struct jobq_error).
+
+    `subject` is the job id, queue or payload path concerned. `native` is a numeric detail, which
+    for a full queue is its capacity. `driver` is empty unless the error comes from a store.
+    """
     # A driver's configuration error (wrong password, newer schema) is not a usage error.
     if code == "invalid_argument" or (code == "configuration" and not driver):
         return ValueError(message)
@@ -293,7 +308,10 @@ def _interruption(code: str, timeout_ms: int = 0) -> Exception:
 
 
 def _payload_error(problem: str, keys: Iterable[Any], undecodable: bool = False) -> PayloadError:
-    """`keys` lead to the value. With `undecodable`, the running job is not retried."""
+    """Returns a PayloadError for the value at the path `keys`, such as ["payload", "ids", 0].
+
+    With `undecodable`, raising it in a handler fails the job without retries.
+    """
     path = ".".join(str(key)[:200] for key in keys)
     path = "".join(c if c.isprintable() else "?" for c in path)
     error = PayloadError(f"{path}: {problem}")

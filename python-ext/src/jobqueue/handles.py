@@ -15,13 +15,13 @@ R = TypeVar("R", covariant=True)
 class JobHandle(str, Generic[R]):
     """The id of a task's job, with methods that wait for the job, inspect, signal and cancel it.
 
-    It is a string, so it can be stored or passed wherever an id is expected. A copy is a plain
-    string, from which Task.get_handle() makes a handle again.
+    It is a string, so it can be stored or passed wherever an id is expected. Pickling or copying
+    it gives a plain string, from which Task.get_handle() makes a handle again.
     """
 
     _queue: Queue
     _task: Task[..., Any]
-    _tracked: bool
+    _tracked: bool  # pushed with track=True, so the store keeps its result
 
     def __new__(
         cls, id: str, queue: Queue, task: Task[..., Any], *, tracked: bool
@@ -58,7 +58,10 @@ class JobHandle(str, Generic[R]):
         return self._queue.find(self.id)
 
     def cancel(self, hard: bool = False) -> bool:
-        """Cancels the job, or returns False if it has ended; see Queue.cancel()."""
+        """Cancels the job, or returns False if it has ended; see Queue.cancel().
+
+        A running job is only asked to stop, unless `hard` is set, which interrupts it.
+        """
         return self._queue.cancel(self.id, hard=hard) > 0
 
     def signal(self, name: str, value: Any = None, *, key: str | None = None) -> bool:

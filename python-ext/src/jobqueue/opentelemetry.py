@@ -31,6 +31,7 @@ __all__ = ["instrument_queue", "instrument_worker"]
 # The global propagator is not used because it also adds baggage, which could exceed the size limit
 # of a job's context and fail the push.
 _PROPAGATOR = TraceContextTextMapPropagator()
+# The span of the push() in progress, for the listener _describe_pushed_job().
 _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPAN)
 
 
@@ -43,11 +44,13 @@ def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None
     Queue.
     """
     tracer = trace.get_tracer("jobqueue", version, tracer_provider)
+    # Queue.using() passes each proxy that it creates to _instrument(), so those are traced too.
     vars(queue).update(_instrument=functools.partial(_trace_pushes, tracer))
     return _trace_pushes(tracer, queue).on("job.pushed", _describe_pushed_job)
 
 
 def _trace_pushes(tracer: Tracer, queue: Queue) -> Queue:
+    """Replaces the push methods of this one object by wrappers that create spans."""
     vars(queue).update(
         push=_traced_push(tracer, queue.push),
         _push_chunk=functools.partial(_traced_chunk, tracer, queue._push_chunk),
@@ -117,6 +120,7 @@ def _trace_context(module: object) -> dict[str, str]:
     return carrier
 
 
+# From now on, the C extension adds the current trace context to every pushed job.
 PROPAGATORS[__name__] = _trace_context
 
 
@@ -134,7 +138,7 @@ def _traced_push(tracer: Tracer, push: Callable[..., Any]) -> Callable[..., Any]
 
 
 def _describe_pushed_job(event: Event) -> None:
-    """The id, and a queue name that comes from a default, are known only after the push."""
+    """Adds the job's id, name and queue to the span. Some are known only after the push."""
     span = _push_span.get()
     if not span.is_recording():  # for example, the push has waited for a commit
         return
@@ -151,6 +155,8 @@ def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: 
 
 
 def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flow) -> str:
+    """Creates a chain, batch or graph in a span. Its jobs may be a generator, without a length."""
+
     def counted(members: Iterable[Any]) -> Iterator[Any]:
         for count, member in enumerate(members, 1):
             span.set_attribute("messaging.batch.message_count", count)
@@ -168,6 +174,8 @@ class _AttemptSpans:
 
     def __init__(self, tracer: Tracer) -> None:
         self._tracer = tracer
+        # The spans for which record_outcome() has not run. A span that is still here at its end
+        # belongs to an attempt that failed without an event.
         self._without_outcome: dict[Job | None, Span] = {}
 
     def start(self, event: Event) -> None:

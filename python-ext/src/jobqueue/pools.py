@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Several named pools that one command starts (doc/guides/scaling.md)."""
+"""Starts several pools with one command (doc/guides/scaling.md).
+
+A pool is a named set of worker processes with its own queues and options, such as {"mail":
+{"queues": ["mail"], "processes": 2}}.
+"""
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -27,13 +31,14 @@ def run_pools(pools: Pools, run: Callable[[str, list[str], dict[str, Any]], int]
     """
     checked = _read(pools)
     _process.flush_output()
-    selected, result = _core.start_pools([name for name, _, _ in checked])
-    if selected:  # this process is that of one pool, and the result is its index
-        return run(*checked[result])
-    return result
+    is_pool_process, index_or_exit_code = _core.start_pools([name for name, _, _ in checked])
+    if is_pool_process:
+        return run(*checked[index_or_exit_code])
+    return index_or_exit_code
 
 
 def _read(pools: Pools) -> list[tuple[str, list[str], dict[str, Any]]]:
+    """Validates the pools, and returns (name, queues, worker options) for each."""
     if not isinstance(pools, Mapping):
         raise TypeError(f"pools: expected a dict of pools by name, got {type(pools).__name__}")
     checked = []

@@ -16,6 +16,10 @@ __all__ = ["empty_job_stores", "job_tester", "job_worker"]
 
 
 def _celery_application() -> Any:
+    """Returns the current Celery application if it uses jobqueue, or else None.
+
+    It also returns None if Django has a jobqueue task backend, which takes precedence.
+    """
     adapter = sys.modules.get("jobqueue.celery")
     if not adapter or not isinstance(app := sys.modules["celery"].current_app, adapter.CeleryMixin):
         return None

@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Extends the native Queue with listeners, waiting, bulk pushes and asyncio methods."""
+"""Queue, the client with which an application pushes jobs and waits for them.
+
+push() is inherited from the C extension, and the administrative methods from _admin.py. This file
+adds listeners, waiting, bulk pushes, schedules, flows and the asyncio variants.
+
+The store is the database that holds the jobs. A flow is a chain, batch or graph of jobs, which are
+its members. A handle is a Queue object of the C extension, with one connection to the store.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -28,6 +35,7 @@ R = TypeVar("R")
 Seconds = Union[int, float, timedelta]
 Deadline = Union[int, float, timedelta, datetime, str]  # relative, or a datetime or RFC 3339
 Backoff = Union[int, float, str, list[Any], tuple[Any, ...]]
+# A job to push: (name, payload, options), of which the last two are optional.
 Message = Union[tuple[str], tuple[str, Any], tuple[str, Any, dict[str, Any]]]
 PushResult = Union[str, Exception]  # an id, or the exception that push() would raise
 Listener = Callable[[Event], Any]
@@ -93,7 +101,7 @@ def _members(jobs: Iterable[Member]) -> Iterable[Member]:
 
 
 def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
-    """Separates the keys of a job's dependencies from its push options."""
+    """Returns (job, key, keys of its dependencies). The last come from its option `after`."""
     job = job.message() if hasattr(job, "message") else job
     if not (isinstance(job, tuple) and len(job) == 3 and isinstance(job[2], dict)):
         return job, key, []
@@ -107,11 +115,14 @@ class _Flow(NamedTuple):
 
     kind: int
     members: Iterable[Any]  # in a graph, the results of _graph_member()
-    callbacks: tuple[Any, ...]
+    callbacks: tuple[Any, ...]  # then, catch and finally_; each is a job or None
     options: dict[str, Any]
 
     def map_jobs(self, change: Callable[[Any], Any]) -> _Flow:
-        """Applies `change` to each callback, and lazily to each member, as a Message if valid."""
+        """Returns a copy with change(job) in place of each callback and, lazily, each member.
+
+        Tasks and names are first turned into Message tuples. Invalid items are passed as they are.
+        """
 
         def apply(job: Any) -> Any:
             job = job.message() if hasattr(job, "message") and not isinstance(job, tuple) else job
@@ -191,7 +202,7 @@ class Queue(AdminMethods):
         await self.aclose()
 
     def using(self, connection: Any) -> Queue:
-        """Returns a view that pushes through your connection: using(session).push("a").
+        """Returns a proxy that pushes through your connection: using(session).push("a").
 
         Its jobs and flows commit or roll back with your open transaction. If the store is not in
         that database, a push raises StoreError. `connection` is a connection of sqlite3, psycopg,
@@ -218,11 +229,14 @@ class Queue(AdminMethods):
         return self._instrument(cast(Queue, View(self, connection)))
 
     def _instrument(self, view: Queue) -> Queue:
-        """The tracing replaces this method."""
+        """A hook with which jobqueue.opentelemetry traces the result of using()."""
         return view
 
     def _store_committed(self) -> None:
-        """Called before a test reads the store. The Django backend overrides this method."""
+        """A hook that runs before a test reads the store.
+
+        Django's test queue overrides it to store the pushes that have waited for a commit.
+        """
 
     def reserve(self, queues: str | Iterable[str] = (), lease: Seconds = 30) -> _core.Job | None:
         """Reserves one job for `lease` seconds (0.1 to 86400), or returns None if none is ready.
@@ -239,6 +253,7 @@ class Queue(AdminMethods):
                 return job
             if not isinstance(error, PayloadError):  # it is redelivered when its lease expires
                 raise error
+            # The payload cannot be decoded, so this job fails permanently and the next is tried.
             record_error(job, error)
             with suppress(QueueError):  # the job's next owner then marks it as dead
                 job._set_outcome(_core.OUTCOME_UNDECODABLE, None, None)
@@ -287,17 +302,19 @@ class Queue(AdminMethods):
         deadline = _deadline(timeout)
         seconds = deadline - time.monotonic()
         with self._separate_handle() as handle:
-            # A signal that arrives just before the native call does not interrupt it, so wait for
-            # at most a second at a time.
+            # A blocking wait on the memory store's only handle would lock out other threads.
+            must_poll = handle is self
+            # A Unix signal that arrives just before the native call does not interrupt it, so wait
+            # for at most a second at a time.
             while True:
                 remaining = max(0.0, deadline - time.monotonic())
-                interval = _MEMORY_POLL_SECONDS if handle is self else min(remaining, 1.0)
+                interval = _MEMORY_POLL_SECONDS if must_poll else min(remaining, 1.0)
                 try:
-                    return handle._administer("wait", id, 0 if handle is self else interval)
+                    return handle._administer("wait", id, 0 if must_poll else interval)
                 except WaitTimeout as error:
-                    if remaining == 0:  # a signal can end an earlier wait
+                    if remaining == 0:  # only the check at the deadline is final
                         raise _wait_timeout(error.id, seconds) from None
-                if handle is self:
+                if must_poll:
                     time.sleep(interval)
 
     @contextmanager
@@ -372,7 +389,7 @@ class Queue(AdminMethods):
             try:
                 sent = await self._thread("calls").call(functools.partial(self._push_chunk, chunk))
             except StoreError as error:
-                if error.error_code == "configuration":  # such as a view of another database
+                if error.error_code == "configuration":  # such as using() with another database
                     raise
                 sent = [error] * len(chunk)
             deliver(sent)
@@ -398,6 +415,7 @@ class Queue(AdminMethods):
         parts: tuple[Any, ...] = job if isinstance(job, tuple) else (job, payload)
         if not 1 <= len(parts) <= 3 or (parts is job and payload is not None):
             raise TypeError("schedule(): expected a job name and a payload, or task.message(...)")
+        # A missing payload is None, and missing options are {}.
         job_name, payload, push_options = parts + (None, {})[len(parts) - 1 :]
         if "context" in options:
             push_options = {**push_options, "context": options.pop("context")}
@@ -444,7 +462,7 @@ class Queue(AdminMethods):
 
         `id` is your own id for the flow. While a flow with that id is retained, creating it again
         raises DuplicateJob. With `idempotent`, it instead stores nothing and returns what the first
-        call returned, unless that flow was abandoned.
+        call returned, unless that flow was abandoned (see below).
 
         A generator is consumed in constant memory. Up to 500 members are stored atomically. If an
         exception interrupts a larger batch, the flow is abandoned and its members are cancelled.
@@ -492,8 +510,8 @@ class Queue(AdminMethods):
         return self._create_flow(_Flow(_GRAPH, members, (then, catch, finally_), options))
 
     def _create_flow(self, flow: _Flow) -> str:
-        """The tracing and the Django backend extend this method."""
-        return self._store_flow(*flow, None, False)
+        """Stores the flow and returns its id. The tracing and the Django backend extend this."""
+        return self._store_flow(*flow, None, False)  # no preassigned id, not a dry run
 
     # ---- durable steps -----------------------------------------------------------------------
 

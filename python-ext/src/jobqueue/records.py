@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Read-only records returned by Queue or passed to listeners."""
+"""Read-only records returned by Queue or passed to listeners.
+
+A group is a name, such as a customer's, that jobs share for limits and fairness. A step is a part
+of a handler whose outcome is stored: a function, a sleep, a wait for a signal (a value sent to the
+job) or a call of child jobs. Its undo is a function that reverses it.
+"""
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
@@ -17,14 +22,14 @@ class State(StrEnum):
     READY = "ready"
     DELAYED = "delayed"
     BLOCKED = "blocked"  # waits for a concurrency slot, a rate limit or its group's turn
-    RESERVED = "reserved"
+    RESERVED = "reserved"  # a worker holds it for a limited time, its lease
     DONE = "done"
-    DEAD = "dead"
+    DEAD = "dead"  # failed permanently, or cancelled
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobInfo:
-    """A read-only snapshot of a stored job. Times are in UTC. See Job for the counters."""
+    """A read-only snapshot of a stored job. Times are in UTC."""
 
     id: str
     name: str
@@ -32,10 +37,10 @@ class JobInfo:
     version: int
     state: State
     attempt: int
-    failures: int
-    crashes: int
-    releases: int
-    deliveries: int
+    failures: int  # attempts that failed
+    crashes: int  # attempts whose process died
+    releases: int  # calls of Job.release()
+    deliveries: int  # how often it was reserved, whether or not it then started
     stalls: int  # consecutive deliveries whose worker died before it reported the job as running
     priority: int
     payload: Any
@@ -58,12 +63,13 @@ class JobInfo:
     result: Any = None
     result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None  # when the retention of a done or dead job ends
-    cancel: str | None = None  # "soft" or "hard" while a request to cancel the job is pending
+    # A pending request to cancel the running job: "soft" asks it to stop, and "hard" interrupts it.
+    cancel: str | None = None
     unique: str | None = None  # the unique key
     group: str | None = None
     # What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
     # "tag", "arg" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its
-    # ordered group waits for a retry, or for a pause or limit); or "turn".
+    # ordered group waits for a retry, or for a pause or limit); or "turn" (groups take turns).
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     flow_id: str | None = None  # the flow of which the job is a member or callback

@@ -6,7 +6,11 @@
 
 A step is a named part of a handler whose outcome is stored. To wait or to retry a step, the job is
 suspended: Suspended ends this run of the handler. The next run starts from the top, and finished
-steps return their stored results. An undo reverses its step if the job gives up or is cancelled.
+steps return their stored results.
+
+An undo reverses its step if the job is cancelled or gives up, which means that it calls fail() or
+does not catch a step's failure. For each undo, newest first, the handler runs again up to that
+step, and the undo is called in place of the step's function.
 
 A step with a function has three stages:
 
@@ -78,8 +82,9 @@ Undo = Callable[..., object]
 
 # The step whose function the calling code is part of.
 _enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("step", default=None)
-# Concurrent jobs share as many threads as a child has connections for steps.
-_thread_numbers = itertools.cycle(range(8))
+# Concurrent jobs share these threads. A worker process has as many store connections for steps.
+_THREAD_COUNT = 8
+_thread_numbers = itertools.cycle(range(_THREAD_COUNT))
 # Seconds after an async step's timeout at which the worker ends the run, if the step still runs.
 _CANCELLATION_GRACE = 1
 _FUNCTION_OPTIONS = "tries", "backoff", "timeout"
@@ -91,10 +96,18 @@ class _DjangoTask(Protocol):
 
 
 class _Outcome(NamedTuple):
-    """The state of a step, as the C library's struct jobq_step describes it.
+    """The state of a step, as the C library's struct jobq_step describes it:
 
-    The states "running" and "undo" tell the caller to run the step's function or its undo. `handle`
-    identifies the step in later calls of the library.
+        running    Call the function. `value` is its last checkpoint.
+        undo       Call the undo. `result` is what the function returned.
+        done       `value` is the result, unless `error_message` says why it was not stored.
+        failed     The error fields describe the failure, and `value` is its code.
+        timed_out  No signal arrived in time.
+        suspended  The job must wait, so this run ends.
+        skipped    The job is being undone, and this step has nothing to replay.
+
+    `handle` identifies the step in later calls of the library, and `key` is its idempotency key.
+    For a call of child jobs, `result` is a list with the _Outcome of each.
     """
 
     state: str
@@ -119,13 +132,15 @@ class _Run:
         self.branches = Branches(self.running)
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
-        self.has_failed_undo = False  # Attempt logs that error, unless it has ended the job
+        self.has_failed_undo = False  # retried_error comes from an undo, and is not logged yet
         self.invalid_value: str | None = None  # the message of an InvalidStepValue that was raised
+        # Makes a blocking call in this run's thread. Django's immediate backend replaces it.
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
         self.in_thread = functools.partial(_in_thread, thread)
 
     @staticmethod
     def of(job: Job) -> _Run:
+        """Returns the job's _Run. The first call creates it and marks the job as having steps."""
         if job._run is None:
             job._run = _Run(next(_thread_numbers) if job._concurrent else 0)
             job._has_steps = True
@@ -133,6 +148,7 @@ class _Run:
 
 
 def take_retried_error(job: Job) -> Exception | None:
+    """Returns and clears the exception of a step that has suspended the job to be retried."""
     run = _Run.of(job)
     error, run.retried_error = run.retried_error, None
     return error
@@ -143,7 +159,10 @@ def has_failed_undo(job: Job) -> bool:
 
 
 def check_undos(job: Job) -> JobUndone | UndoFailed | None:
-    """Returns the failure of a job whose undos have ended or cannot continue."""
+    """Returns the error with which the job must fail because of its undos, or None.
+
+    It is JobUndone if all have run, and UndoFailed if they cannot continue.
+    """
     if (end := job._check_undos()) is None:
         return None
     is_undone, reason, error_class, message, trace = end
@@ -163,7 +182,10 @@ def _check_no_transaction(name: str, consequence: str) -> None:
 
 
 def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[str, Any]]:
-    """Returns the job and the options of `owner`, which is a Job or the result of using()."""
+    """Raises if the step may not begin here, or has an option that is not `allowed`.
+
+    Returns the job and the options of `owner`, which is a Job or the result of using().
+    """
     job, options = (owner.job, owner.options) if isinstance(owner, _Using) else (owner, {})
     for option in options.keys() - allowed:
         raise TypeError(
@@ -172,7 +194,8 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
         )
     if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
-    # A handler that catches everything must not compensate for a step that has succeeded.
+    # An earlier step succeeded, but its result could not be stored. A handler that has caught that
+    # error may take it for a failure, so it must not go on to steps that compensate for it.
     if message := _Run.of(job).invalid_value:
         raise InvalidStepValue(message)
     _check_no_transaction(name, "cannot begin")
@@ -181,11 +204,16 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
 
 @functools.cache
 def _thread_of(pid: int, number: int) -> CallThread:
+    """Returns the thread with this number. `pid` gives a forked process its own cache entries."""
     return CallThread("jobqueue-steps")
 
 
 async def _in_thread(number: int, call: Callable[[], R]) -> R:
-    """The thread keeps calls in order. The library itself waits for a store that is unavailable."""
+    """Returns call(), which the thread with this number makes after its earlier calls.
+
+    uses_store=False keeps the thread from failing calls early during an outage, because the C
+    library itself waits for the store.
+    """
     return await _thread_of(os.getpid(), number).call(call, uses_store=False)
 
 
@@ -205,7 +233,10 @@ def has_running_steps(job: Job) -> bool:
 
 
 async def let_running_steps_finish(job: Job) -> None:
-    """Call this before the run ends, and before a step's exception can end a gather()."""
+    """Waits until the job's async steps have ended and stored their outcomes.
+
+    Call this before the run ends, and before a step's exception can end a gather().
+    """
     while running := _Run.of(job).running:
         await asyncio.wait(running)
 
@@ -231,9 +262,10 @@ def with_branches(handler: Callable[..., Any]) -> Callable[[Job, Any], Any]:
 
 
 async def _wait_before_raising(job: Job, error: BaseException) -> None:
+    """Holds back a step's exception until it can no longer cut off concurrent steps or an undo."""
     run = _Run.of(job)
     with suppress(RuntimeError):  # the job has ended
-        # The thread keeps calls in order, so a concurrent call also replays first.
+        # This also waits for the calls that concurrent tasks have already queued in the thread.
         run.branches.is_undoing = await run.in_thread(job.is_undoing)
     await let_running_steps_finish(job)
     await run.branches.delay_in_step(job, error)
@@ -245,7 +277,8 @@ def _begin(job: Job, begin: Callable[..., R], *args: Any) -> R:
     return begin(*args)
 
 
-def _unless_suspended(name: str, fields: tuple[Any, ...]) -> _Outcome:
+def _outcome_or_suspend(name: str, fields: tuple[Any, ...]) -> _Outcome:
+    """Returns the C library's reply as an _Outcome, or raises Suspended if the run must end."""
     outcome = _Outcome(*fields)
     if outcome.state == "suspended":
         raise Suspended(f'the job is suspended at the step "{name}"')
@@ -259,6 +292,7 @@ def _c_string(text: str) -> bytes:
 
 
 def _code_of(error: Exception) -> int | str | None:
+    """Returns the exception's `code` or `errno` for StepFailed.code, if it can be stored."""
     for name in "code", "errno":
         with suppress(Exception):  # the attribute is missing, or a property that raises
             code = getattr(error, name)
@@ -300,15 +334,18 @@ class Step(Generic[C]):
         self.name, self.key, self.result, self.cursor = name, "", None, None
         self._job, self._options, self._handle = job, options, -1
         self._function: Any = function  # replaced by the undo if that runs
-        self._result: Any = function and function.result_conversion()
-        self._decode_result: Callable[[Any], Any] = self._result and self._result.decode
+        self._result_conversion: Any = function and function.result_conversion()
+        self._decode_result: Callable[[Any], Any] = (
+            self._result_conversion and self._result_conversion.decode
+        )
         self._undo = None
         if undo is not None:
             args, kwargs = (function.args, function.kwargs) if function else ((), {})
             self._undo = StepFunction(name, undo, args, kwargs, Step)
             self._undo.prepare_as_undo(function, may_be_async=is_async)
         self._timeout = _in_seconds(options.get("timeout")) or None
-        # The worker's timeout would also end the steps that are concurrent with this one.
+        # _aexecute() times an async step itself, and cancels only that step. The worker's timeout
+        # would also end concurrent steps, so it is set later, as a fallback.
         if is_async and self._timeout:
             self._options = {**options, "timeout": self._timeout + _CANCELLATION_GRACE}
 
@@ -336,16 +373,16 @@ class Step(Generic[C]):
     def _begin(self) -> _Outcome:
         job, undoable = self._job, self if self._undo else None
         fields = _begin(job, job._step_begin, self.name, self._options, undoable)
-        return _unless_suspended(self.name, fields)
+        return _outcome_or_suspend(self.name, fields)
 
     @contextmanager
     def _running(self, begun: _Outcome) -> Iterator[StepFunction]:
-        """Provides the function or undo to call."""
+        """Loads this Step's attributes from `begun`, and yields the function or undo to call."""
         self._handle, self.key = begun.handle, begun.key
         if begun.state == "undo":
             self._function = self._undo
-        if cursor := self._function.cursor:
-            self.cursor = cursor.decode(begun.value) if begun.has_value else None
+        if conversion := self._function.cursor:  # set only if the function takes the Step
+            self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
         token, branch_token = _enclosing.set(self), current_branch.set(None)
         try:
@@ -355,11 +392,12 @@ class Step(Generic[C]):
             current_branch.reset(branch_token)
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
+        """Returns a function that stores the step as done, with its result if that is possible."""
         _check_no_transaction(self.name, "cannot store its result")
         if self._function is self._undo:
-            return lambda: _unless_suspended(self.name, self._job._step_done(self._handle, None))
+            return lambda: _outcome_or_suspend(self.name, self._job._step_done(self._handle, None))
         try:
-            store = self._prepare_store(self._job._step_done, self._result, result)
+            store = self._prepare_store(self._job._step_done, self._result_conversion, result)
         except InvalidStepValue as error:
             return functools.partial(self._store_without_result, error)
 
@@ -373,10 +411,13 @@ class Step(Generic[C]):
 
     def _store_without_result(self, error: InvalidStepValue) -> _Outcome:
         fields = self._job._step_done_without_result(self._handle, _c_string(str(error)))
-        return _unless_suspended(self.name, fields)
+        return _outcome_or_suspend(self.name, fields)
 
     def _prepare_failed(self, error: Exception, timed_out: bool = False) -> Callable[[], _Outcome]:
-        """Raises the error itself if it concerns the whole attempt."""
+        """Rolls back the step's transactions, and returns a function that stores its failed try.
+
+        An error that concerns the whole attempt, such as the job's timeout, is raised instead.
+        """
         if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
             raise error
         if Transactions.active and not is_loop_running():
@@ -385,7 +426,7 @@ class Step(Generic[C]):
         if isinstance(error, RetryAfter):
             options = {**options, "backoff": error.seconds}
         texts, is_final = tuple(map(_c_string, describe_error(error))), not may_retry(job, error)
-        if timed_out:
+        if timed_out:  # the first text is the error's class
             texts, is_final = (b"timed_out", *texts[1:]), False
 
         def store() -> _Outcome:
@@ -399,18 +440,20 @@ class Step(Generic[C]):
                     _Run.of(job).has_failed_undo = True
                 else:
                     log_failed_attempt(job, "suspended", error)
-            # After a final failure too, so that the handler compensates in a fresh run.
-            return _unless_suspended(self.name, ("suspended",) if job.is_suspended() else fields)
+            # The library also suspends the job after the step's last try. The handler then gets
+            # StepFailed in a fresh run, in which it can compensate.
+            return _outcome_or_suspend(self.name, ("suspended",) if job.is_suspended() else fields)
 
         context = contextvars.copy_context()  # log handlers such as Sentry's read it
         return lambda: context.run(store)
 
     def _result_of(self, outcome: _Outcome) -> Any:
+        """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
         if outcome.state == "done":
             if outcome.error_message:
                 _Run.of(self._job).invalid_value = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
-            return self._result.decode(outcome.value)
+            return self._result_conversion.decode(outcome.value)
         _Run.of(self._job).branches.note_failure(outcome.handle)
         error = StepFailed(outcome.error_message or "")
         error.step, error.error_class, error.code = self.name, outcome.error_class, outcome.value
@@ -419,19 +462,21 @@ class Step(Generic[C]):
         raise error
 
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
-        with self._rejecting_value(Exception):  # a class's own conversion may raise anything
+        """Encodes a result or cursor now, and returns a function that passes it to write()."""
+        with self._as_invalid_step_value(Exception):  # a class's own conversion may raise anything
             context = contextvars.copy_context()
             context.run(keeps_types.set, True)
             stored = context.run(conversion.encode, value)
 
         def store() -> _Outcome:
-            with self._rejecting_value(PayloadError):
-                return _unless_suspended(self.name, write(self._handle, stored))
+            with self._as_invalid_step_value(PayloadError):
+                return _outcome_or_suspend(self.name, write(self._handle, stored))
 
         return store
 
     @contextmanager
-    def _rejecting_value(self, cause: type[Exception]) -> Iterator[None]:
+    def _as_invalid_step_value(self, cause: type[Exception]) -> Iterator[None]:
+        """Turns the block's exceptions of the class `cause` into InvalidStepValue."""
         try:
             yield
         except (JobStop, JobTimeout):
@@ -515,6 +560,8 @@ class _Wait(NamedTuple):
         is_concurrent = run.waits > 0
 
         def begin() -> Any:
+            # A job can wait for only one thing at a time. If another wait has just suspended it,
+            # _reject_wait() raises and makes the job fail permanently.
             if is_concurrent and self.job.is_suspended() and not self.job.is_undoing():
                 self.job._reject_wait(self.name)
             return _begin(self.job, self.begin)
@@ -528,7 +575,9 @@ class _Wait(NamedTuple):
             return self.finish(begun)
         except (Suspended, StepError) as error:
             await _wait_before_raising(self.job, error)
-            await run.in_thread(lambda: None)  # a rejection must precede the end of the run
+            # This empty call lets a queued begin() of another wait reach _reject_wait() before the
+            # run ends.
+            await run.in_thread(lambda: None)
             raise
         finally:
             run.waits -= 1
@@ -539,7 +588,10 @@ def _in_seconds(duration: Any) -> Any:
 
 
 def _not_negative(duration: Any) -> Any:
-    """Every run computes `deadline - now` again, so it is negative once the deadline has passed."""
+    """Replaces a negative duration by 0.
+
+    A handler may pass `deadline - now`, which is negative in a run after the deadline.
+    """
     seconds = _in_seconds(duration)
     return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration
 
@@ -547,7 +599,7 @@ def _not_negative(duration: Any) -> Any:
 def _sleep(owner: Any, name: str, seconds: Seconds) -> _Wait:
     job, _ = _check_may_begin(owner, name)
     begin = functools.partial(job._sleep, name, _not_negative(seconds))
-    return _Wait(job, name, begin, functools.partial(_unless_suspended, name))
+    return _Wait(job, name, begin, functools.partial(_outcome_or_suspend, name))
 
 
 def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type: Any) -> _Wait:
@@ -561,7 +613,7 @@ def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type:
 
     def finish(reply: Any) -> Any:
         fields, signal_index = reply
-        outcome = _unless_suspended(names[0], fields)
+        outcome = _outcome_or_suspend(names[0], fields)
         if outcome.state == "timed_out":
             _Run.of(job).branches.note_failure(outcome.handle)
             raise SignalTimedOut(f"the {subject} did not arrive in time")
@@ -570,8 +622,8 @@ def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type:
     return _Wait(job, names[0], lambda: job._wait_for(names, _not_negative(timeout)), finish)
 
 
-def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
-    """Describes the call of a task, a Django task or a job name as a message."""
+def _child_message(target: Any, /, *args: Any, **kwargs: Any) -> Any:
+    """Returns (name, payload, options) for the call of a task, a Django task or a job name."""
     if isinstance(target, str):
         if len(args) > 1:
             raise TypeError(f'the job "{target}" takes one payload, got {len(args)} arguments')
@@ -612,16 +664,21 @@ def _child_failed(name: str, messages: dict[Any, Any], outcome: _Outcome) -> Chi
 def _call(
     owner: Any, name: str, children: Any, undo: Any, is_async: bool = False, is_single: bool = False
 ) -> _Wait:
+    """Returns the _Wait that pushes child jobs and collects their results.
+
+    Its result is a list or dict, like `children`, or with `is_single` the only child's result.
+    """
     job, options = _check_may_begin(owner, name, "within", *(_FUNCTION_OPTIONS if undo else ()))
     if isinstance(children, str):
         raise TypeError("children: expected a list or dict of jobs, got str")
     is_mapping = isinstance(children, Mapping)
     messages = {
-        key: child if isinstance(child, tuple) else _child(child)
+        key: child if isinstance(child, tuple) else _child_message(child)
         for key, child in (children.items() if is_mapping else enumerate(children))
     }
 
-    # The library matches children by position, and a query may return its rows in any order.
+    # The library matches the children of different runs by position. They are sorted by key,
+    # because a dict that is built from a query may have another order in the next run.
     keys = list(messages)
     with suppress(TypeError):  # keys that cannot be compared keep their order
         messages = {key: messages[key] for key in sorted(keys)}
@@ -631,6 +688,7 @@ def _call(
         return results[0] if is_single else {key: results[key] for key in keys if key in results}
 
     prepared = tuple(messages.values())
+    # The library compares these bytes to detect that an earlier run had other keys.
     identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     options = dict(options)
     within = _not_negative(options.pop("within", None))
@@ -641,7 +699,7 @@ def _call(
     def begin() -> _Outcome:
         fields, each = job._call(name, prepared, identity, within, step._options, undoable)
         outcomes = [_Outcome(*child) for child in each]
-        return _unless_suspended(name, fields)._replace(has_result=True, result=outcomes)
+        return _outcome_or_suspend(name, fields)._replace(has_result=True, result=outcomes)
 
     def finish(outcome: _Outcome) -> Any:
         if outcome.state == "failed":
@@ -784,13 +842,13 @@ class StepMethods:
         It is itself a step, named "commit", and can raise Suspended.
         """
         job, _ = _check_may_begin(self, "commit")
-        _unless_suspended("commit", _begin(job, job._commit))
+        _outcome_or_suspend("commit", _begin(job, job._commit))
 
     async def acommit(self) -> None:
         """commit() for asyncio. It also applies to the steps of concurrent tasks."""
         job, _ = _check_may_begin(self, "commit")
         async with _concurrent_step(job) as run:
-            _unless_suspended("commit", await run.in_thread(lambda: _begin(job, job._commit)))
+            _outcome_or_suspend("commit", await run.in_thread(lambda: _begin(job, job._commit)))
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
         """Suspends the job until `seconds` (or a timedelta) after a run first reached this step.
@@ -879,7 +937,9 @@ class StepMethods:
 
         Raises ChildFailed if the child job is dead, cancelled or deleted.
         """
-        return _call(self, name, [_child(task, *args, **kwargs)], undo, is_single=True).run()
+        return _call(
+            self, name, [_child_message(task, *args, **kwargs)], undo, is_single=True
+        ).run()
 
     @overload
     async def acall(self, name: str, task: Task[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -907,7 +967,7 @@ class StepMethods:
         self: Any, name: str, task: Any, /, *args: Any, undo: Any = None, **kwargs: Any
     ) -> Any:
         """call() for asyncio."""
-        child = _child(task, *args, **kwargs)
+        child = _child_message(task, *args, **kwargs)
         return await _call(self, name, [child], undo, is_async=True, is_single=True).arun()
 
     @overload

@@ -35,6 +35,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 F = TypeVar("F")
 
+# What to use instead of each attribute of a Celery task, for the message of the AttributeError.
 _CELERY_METHODS = {
     "apply_async": "using(delay=..., queue=...).delay(...)",
     "apply": "the task as a function, or jobqueue.testing.JobTester",
@@ -43,17 +44,18 @@ _CELERY_METHODS = {
     "retry": "`raise RetryAfter(seconds)`",
     **dict.fromkeys(("s", "si", "signature", "subtask"), "message(...)"),
 }
-# By name and version, for Django's immediate backend, where no worker registers the tasks.
+# All tasks by name and version. Django's immediate backend finds them here, since it has no worker.
 defined: WeakValueDictionary[tuple[str, int], Task[..., Any]] = WeakValueDictionary()
 _default: Queue | Callable[[], Queue] | None = None
-_worker_queue: Queue | None = None  # not a context variable, which a job's threads would not see
+# The running worker's Queue. It is not a context variable, which a job's threads would not see.
+_worker_queue: Queue | None = None
 
 
 def set_default(queue: Queue | Callable[[], Queue] | None) -> None:
     """Sets the Queue that delay() pushes to, or a function that returns it for each push.
 
-    A worker that runs in this process replaces a Queue by its own, but not a function. With neither
-    a default nor a worker, delay() uses $JOBQUEUE_DSN, or raises RuntimeError if that is not set.
+    delay() uses the first of these that exists: the function, the Queue of a worker that runs in
+    this process, the Queue set here, and $JOBQUEUE_DSN. Without any, it raises RuntimeError.
     """
     global _default
     _default = queue
@@ -109,7 +111,10 @@ def as_handler(handler: Any) -> Callable[..., Any]:
 
 
 def find_tasks(sources: Iterable[Any]) -> list[Task[..., Any]]:
-    """Replaces each module by its tasks, without repeating one that it only imports or copies."""
+    """Returns the tasks in `sources`, each of which is a task or a module.
+
+    A task that several modules import, or that using() has copied, is taken from them only once.
+    """
     tasks: list[Task[..., Any]] = []
     in_modules: dict[tuple[str, int, int], Task[..., Any]] = {}
     for source in sources:
@@ -150,7 +155,10 @@ def _mismatch(message: str, *keys: str) -> PayloadError:
 
 
 class TaskMessage(tuple[str, Any, dict[str, Any]]):
-    """A Message that remembers its task, so that Job.call_all() can convert the result."""
+    """A job to push, as (name, payload, options).
+
+    It remembers its task, so that Job.call_all() can convert the result to the return type.
+    """
 
     task: Task[..., Any]
 
@@ -172,7 +180,9 @@ class Task(Generic[P, R]):
         reject_generator(function, f'the task "{name}"')
         self.function = function
         self.name = name
-        self.options = dict(options or {})  # reduced to the handler options below
+        # The version, the schedule options and (by DeclaredPush) the push options are removed from
+        # this dict below. What remains are the options for running the job, such as tries.
+        self.options = dict(options or {})
         version = self.options.pop("version", None)
         self.version: int = 1 if version is None else version
         self.schedule_options = {
@@ -183,7 +193,7 @@ class Task(Generic[P, R]):
         self._read_signature()
         self._declared = DeclaredPush(name, self._signature, self.options)
         self._overrides: dict[str, Any] = {}  # the options of using()
-        handler_options = split_options(name, function, self.options)[2]
+        _, _, handler_options = split_options(name, function, self.options)
         _core.validate_task(name, {"version": self.version}, handler_options)
         if self.schedule_options:
             self._check_schedule()
@@ -254,7 +264,7 @@ class Task(Generic[P, R]):
         return options if self.version == 1 else {"version": self.version, **options}
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
-        """Returns the job as an item for Queue.push_many(), a flow or Job.call_all()."""
+        """Returns the job as an item for Queue.push_many(), batch(), Job.call_all() and so on."""
         payload = self._payload(args, kwargs)
         message = TaskMessage((self.name, payload, self._push_options(payload)))
         message.task = self
@@ -297,7 +307,10 @@ class Task(Generic[P, R]):
         return JobHandle(id, queue or default(), self, tracked=True)
 
     def result_of(self, job: Job, key: str | int | None = None) -> R:
-        """Returns job.result_of(key) as this task's return type, for a member that ran the task."""
+        """Returns job.result_of(key), converted to this task's return type.
+
+        `key` selects a job of this task in the chain, batch or graph to which `job` belongs.
+        """
         return typing.cast(R, self._arguments.decode_result(job.result_of(key)))
 
     # ---- running -----------------------------------------------------------------------------
@@ -333,6 +346,8 @@ if TYPE_CHECKING:
 
 
 class _Decorator(typing.Protocol):
+    """The type of task(...). Its overloads drop a leading Job parameter and unwrap a coroutine."""
+
     @overload
     def __call__(  # type: ignore[misc]
         self, function: Callable[Concatenate[Job, P], _Async[R]], /
@@ -366,7 +381,8 @@ def _default_name(function: Any) -> str:
     return f"{module}.{name}"
 
 
-# Overloads for a bare @task would make type checkers report an unknown option without its name.
+# A bare @task works, but has no overload in the types. With one, type checkers would report an
+# unknown option without its name.
 def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
     """Declares a task: @task(), or @task("invoice.send", queue="mail", tries=5, timeout=60).
 

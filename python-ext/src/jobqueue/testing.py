@@ -6,6 +6,9 @@
         checkout(order=17)
         job_tester.assert_pushed(send_invoice, invoice=17)
         job_tester.run_pending()
+
+A flow is a chain, batch or graph of jobs, which are its members. steps.py explains signals, child
+jobs, suspension and undos, which concern only handlers that use job.step() and related methods.
 """
 from __future__ import annotations
 
@@ -59,9 +62,12 @@ class JobTester:
     def __init__(self, worker: Worker | None = None) -> None:
         self.worker = worker or Worker(Queue("memory:"))
         self.queue = self.worker.queue
-        self._pushes: list[tuple[JobInfo, int]] = []  # with the label of MemoryTransactions
+        # Each job has the label by which MemoryTransactions reports a rollback of its push, or 0.
+        self._pushes: list[tuple[JobInfo, int]] = []
         self._errors: list[BaseException] = []
-        self._calls: list[None] = []  # an item for each push or run in progress, in any thread
+        # Its length is the number of pushes and runs in progress. Unlike an integer, a list can be
+        # changed atomically from any thread.
+        self._active_calls: list[None] = []
         self._at_exit = ExitStack()
 
     def __enter__(self) -> JobTester:
@@ -70,8 +76,9 @@ class JobTester:
         self._previous_default = tasks._default
         tasks.set_default(self.queue)
         self._listener = self.queue.on("job.pushed", self._record_push)._listeners[-1]
-        self.worker._on_attempt_end = self._record_attempt
-        # With a resolver, a job without a handler gets an attempt, which _record_attempt() reports.
+        self.worker._on_attempt_end = self._inspect_attempt
+        # A resolver looks up handlers for unregistered names. Even one that finds nothing makes the
+        # worker attempt such a job, so that _inspect_attempt() can report the missing handler.
         if self.worker._resolver is None:
             self.worker.resolver(lambda name: None)
         return self
@@ -128,18 +135,20 @@ class JobTester:
         jobs = self.pushed(task, **arguments)
         if not jobs:
             wanted = str(_name_of(task)) + (f" with {arguments!r}" if arguments else "")
-            raise AssertionError(f"{wanted} was not pushed; pushed jobs:{_list(self._pushed)}")
+            raise AssertionError(
+                f"{wanted} was not pushed; pushed jobs:{_format_jobs(self._pushed)}"
+            )
         return jobs[-1]
 
     def assert_not_pushed(self, task: object = None, /, **arguments: Any) -> None:
         """Raises AssertionError if pushed() selects any job."""
         __tracebackhide__ = True
         if jobs := self.pushed(task, **arguments):
-            raise AssertionError(f"unexpected jobs were pushed:{_list(jobs)}")
+            raise AssertionError(f"unexpected jobs were pushed:{_format_jobs(jobs)}")
 
     @property
     def _pushed(self) -> list[JobInfo]:
-        self._transactions.check()
+        self._transactions.apply_rollbacks()
         return [job for job, label in self._pushes if label not in self._transactions.rolled_back]
 
     def _record_push(self, event: Event) -> None:
@@ -228,7 +237,10 @@ class JobTester:
         return self.queue.queues()
 
     def _check_run(self, ran: bool, earlier_jobs: int, raise_errors: bool) -> bool:
-        """Raises the first failure of the last run. Otherwise returns `ran`."""
+        """Returns `ran`, whether a job has just run, unless it raises that job's failure.
+
+        It also raises if the number of `earlier_jobs` suggests an endless loop.
+        """
         errors, self._errors = self._errors, []
         if errors and raise_errors:
             raise errors[0]
@@ -240,12 +252,18 @@ class JobTester:
         """Whether a test continues after this attempt, which has raised no exception."""
         return attempt.outcome in _SUCCESSFUL
 
-    def _record_attempt(self, attempt: Attempt) -> None:
-        self._transactions.check()  # before the coordinator sees what the job has rolled back
+    def _inspect_attempt(self, attempt: Attempt) -> None:
+        """Runs after each attempt, and saves its failure for run_pending() to raise."""
+        # Pushes that the job has rolled back must be gone before the worker acts on them.
+        self._transactions.apply_rollbacks()
+
         job, error = attempt.job, attempt.error or attempt.decode_error
+        # The C library pushes a flow's callbacks and child jobs without the event job.pushed, so
+        # they are recorded when they run. The exact type excludes the attempts of failure hooks.
         if job.flow_id and type(attempt) is Attempt and all(job.id != j.id for j in self._pushed):
             if info := self.queue.find(job.id):
                 self._pushes.append((info, 0))
+
         if error is None and attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
             error = AssertionError(
                 f'the job "{job.name}" has no handler; add one with worker.register(task)'
@@ -262,8 +280,8 @@ class JobTester:
     def run_immediately(self) -> None:
         """From now on, each push, flow and signal ends with run_pending(), and raises its errors.
 
-        Delayed jobs still need advance(). A push that overlaps another push or a job leaves its
-        jobs to that one, so the jobs that a job pushes run after it.
+        Delayed jobs still need advance(). A push during another push or a job runs nothing itself,
+        because the outer call will. The jobs that a job pushes therefore run after it.
         """
         # Test clients push from other threads, which cannot install the handler for timeouts.
         previous = signal.signal(signal.SIGURG, _core.interrupt)
@@ -275,21 +293,23 @@ class JobTester:
 
     @contextmanager
     def _counted_call(self) -> Iterator[None]:
-        self._calls.append(None)
+        self._active_calls.append(None)
         try:
             yield
         finally:
-            self._calls.pop()
+            self._active_calls.pop()
 
     def _push_and_run(self, push: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+        """Pushes, and then runs the pending jobs if this is the only active call."""
         with self._counted_call():
             result = push(*args, **options)
-            current_label.set(0)  # the jobs do not push through the same view
-            if len(self._calls) == 1 and is_loop_running():  # async handlers need another loop
+            current_label.set(0)  # what the jobs push is not part of this push's transaction
+            if len(self._active_calls) == 1 and is_loop_running():
+                # This call blocks its thread's event loop, so async handlers need another thread.
                 context = contextvars.copy_context()
                 with ThreadPoolExecutor(1, "jobqueue-test") as thread:
                     thread.submit(lambda: context.run(self._run, True)).result()
-            elif len(self._calls) == 1:
+            elif len(self._active_calls) == 1:
                 self._run(raise_errors=True)
         return result
 
@@ -297,7 +317,7 @@ class JobTester:
         with self._counted_call():
             result = await push(*args, **options)
             current_label.set(0)
-            if len(self._calls) == 1:
+            if len(self._active_calls) == 1:
                 await self._arun(raise_errors=True)
         return result
 
@@ -329,6 +349,7 @@ class _TestLoopRunner(Runner):
             self._awaited.cancel()
 
     def allow_reuse(self, job: _core.Job) -> None:
+        """Declares that an interrupted job stopped cleanly, so the worker may run further jobs."""
         job._set_cooperative()
 
     def close(self) -> None:
@@ -351,9 +372,10 @@ def _name_of(task: object) -> str | None:
 
 
 def _contains(payload: Any, expected: dict[str, Any], defaults: set[str]) -> bool:
+    """Whether the payload has the expected values. The keys in `defaults` may also be absent."""
     values = payload if isinstance(payload, dict) else {}
     return all(values[k] == v if k in values else k in defaults for k, v in expected.items())
 
 
-def _list(jobs: list[JobInfo]) -> str:
+def _format_jobs(jobs: list[JobInfo]) -> str:
     return "".join(f"\n  {job.name} {job.payload!r}" for job in jobs) or " none"

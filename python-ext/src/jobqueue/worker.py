@@ -2,8 +2,12 @@
 """Worker: handler registration, and the job loop that runs inline or in each child.
 
 With processes=0 the worker is inline: it runs jobs in the calling process. Otherwise that process
-becomes the master, which forks and supervises the children that run jobs. The loop asks the C
-library for one step at a time: a job, the `failed` hook of a dead job, an event, or a stop.
+becomes the master, which forks and supervises the children that run jobs. With preload=False,
+children are spawned instead: each executes the program anew.
+
+The loop asks the C library (`_core`) what to do next. The answer is a tuple that starts with a
+STEP_* constant: run a job, run the `failed` hook of a dead (permanently failed) job, fire an event,
+or stop. These constants have nothing to do with job.step().
 """
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ class Worker:
 
     `tasks` are registered as with register(). A job's log is a copy of what the root logger's
     handlers write, and `job_loggers` names further loggers that have handlers of their own. List
-    "root" to copy what its QueueHandler receives, before the listener's handlers can redact it.
+    "root" to also copy what its QueueHandler receives, which nothing may have redacted yet.
 
     Other keyword arguments are the worker options in doc/reference/configuration.md, with durations
     in seconds or as a timedelta. `output` may also be an open file or a callable that receives each
@@ -78,7 +82,9 @@ class Worker:
     ) -> None:
         self._output, library_options = _split_output(dict(options))
         if all(library_options.get(name) is None for name in ("recycle_memory", "memory")):
-            library_options["recycle_memory"] = 0  # one import in a job can exceed PHP's default
+            # 0 turns off the replacement of children that use much memory. The library's default
+            # suits PHP, and a single import in a Python job can exceed it.
+            library_options["recycle_memory"] = 0
         self._core = _core.Worker(queue, library_options)
         self.queue = queue
         self._runner = Runner(self._core)
@@ -94,10 +100,11 @@ class Worker:
         self._resolver: Callable[[str], Any] | None = None
         self._directory: str | None = None  # the working directory in which each job starts
         self._signal_handlers: tuple[Any, ...] = ()  # with which each job starts
-        self._stopped = False  # by stop() in this process, not by a signal
+        self._stop_was_called = False  # tells stop() in this process from a Unix signal
         self._is_child = False
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
-        self._started_listeners = 0  # the listeners of child.started that have succeeded
+        # How many listeners of child.started have succeeded, and so the index of the next one.
+        self._child_started_count = 0
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
         self.register(*tasks)
@@ -224,7 +231,7 @@ class Worker:
 
     def stop(self) -> None:
         """Stops the worker after the running jobs. Any of its processes may call this."""
-        self._stopped = True
+        self._stop_was_called = True
         self._core.stop()
 
     def restart(self) -> None:
@@ -276,7 +283,8 @@ class Worker:
         resolver or an async callback raises RuntimeError there, before it reserves a job.
         """
         in_loop = is_loop_running()
-        with _running_worker(allow_loop=not (in_loop and self._may_await())):
+        needs_second_loop = in_loop and self._may_await()
+        with _running_worker(allow_loop=not needs_second_loop):
             self._runner.blocks_caller_loop = in_loop
             try:
                 return self._run_one(queues)
@@ -293,17 +301,20 @@ class Worker:
         )
 
     def _run_one(self, queues: str | Iterable[str]) -> bool:
-        self._stopped = False
+        self._stop_was_called = False
         self._core.start(queues, {}, True)  # no option overrides, a single job
         with worker_default(self.queue):
             _, jobs, exit_status = self._run_inline(single_job=True)
         if exit_status is not None:
             sys.exit(exit_status or _core.EXIT_INTERRUPTED)
-        if self._core.stop_summary()[0] == "shutdown requested" and not self._stopped:
+        reason, _ = self._core.stop_summary()
+        if reason == "shutdown requested" and not self._stop_was_called:
             raise KeyboardInterrupt
         return jobs > 0
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
+        """Runs the pools if there are some and no queues are given, or else a single worker."""
+
         def run_pool(name: str, queues: list[str], options: dict[str, Any]) -> int:
             self._pool_options = options
             self._core.configure(options)
@@ -315,6 +326,7 @@ class Worker:
             return self._run_worker(queues, overrides, output)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
+        """Runs this process as the master, a child or an inline worker. Returns the exit code."""
         if self._has_concurrent_handlers() and not all(map(is_async, self._middleware)):
             raise TypeError(
                 "async_concurrency requires async middleware, because a synchronous middleware "
@@ -327,7 +339,10 @@ class Worker:
                 if not self._core.is_spawned():
                     self._fire_or_exit("worker.starting")
                 _process.flush_output()
-                role, code = self._core.start(queues, overrides, False)  # not a single job
+                # In the master, start() returns only when the worker has stopped. It also returns
+                # in each child that it forks. False means that the worker is not limited to a
+                # single job.
+                role, code = self._core.start(queues, overrides, False)
                 if role == _core.ROLE_CHILD:
                     self._run_child()
                 if role == _core.ROLE_INLINE:
@@ -351,6 +366,7 @@ class Worker:
             self._core.set_output(output.fileno())
 
     def _fire(self, name: str, data: dict[str, Any] | None = None) -> BaseException | None:
+        """Calls an event's listeners. Returns the SystemExit if one of them called sys.exit()."""
         listeners = self._listeners.get(name)
         if not listeners:
             return None
@@ -359,6 +375,7 @@ class Worker:
         )
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
+        """Logs a permanent failure. The Celery worker overrides this method."""
         log_dead_job(info, cause)
 
     def _end_listener_transactions(self) -> None:
@@ -367,35 +384,47 @@ class Worker:
         for rollback in self._transactions.rollbacks(
             last=True, failed=False, awaited=runner.awaited
         ):
-            if connection := self._after_rollback(rollback, *runner.call(rollback.run)):
+            if connection := self._handle_rollback_result(rollback, *runner.call(rollback.run)):
                 log_open_transaction(connection)
         runner.awaited = False
 
-    def _after_rollback(self, rollback: Rollback, ok: bool, result: Any) -> str | None:
-        """Returns the name of the connection if its transaction was explicit."""
+    def _handle_rollback_result(self, rollback: Rollback, ok: bool, result: Any) -> str | None:
+        """Takes the result of rollback.run(). If that failed, this process runs no further job.
+
+        Returns the connection's name if the application had begun the transaction explicitly, so
+        that the caller can report it, and otherwise None.
+        """
         if not ok:
             log_exception("rolling back an open transaction", result)
             self._core.abandon_connection()
-        return rollback.explicit or (result if ok else None)
+        return rollback.explicit_connection or (result if ok else None)
 
     def _fire_child_started(self, resume: bool = False) -> BaseException | None:
-        """Repeats a listener that raises until the worker stops. `resume` skips completed ones."""
+        """Calls the listeners of child.started, and retries each one until it succeeds.
+
+        Returns None, or the last exception if a listener called sys.exit() or the worker stopped
+        first. With `resume`, the listeners that succeeded in an earlier run_next() are skipped.
+        """
         error = None
         listeners = self._listeners.get("child.started", [])
         if not resume:
-            self._started_listeners = 0
-        elif self._started_listeners == len(listeners):
+            self._child_started_count = 0
+        elif self._child_started_count == len(listeners):
             return None
         event = Event("child.started", connection=self.queue.connection, data={})
-        while self._started_listeners < len(listeners):
-            error = self._runner.fire([listeners[self._started_listeners]], event)
+        while self._child_started_count < len(listeners):
+            error = self._runner.fire([listeners[self._child_started_count]], event)
             if error is None:
-                self._started_listeners += 1
-            elif isinstance(error, SystemExit) or self._core.next()[0] != _core.STEP_EVENT:
+                self._child_started_count += 1
+            elif isinstance(error, SystemExit) or not self._wait_to_retry_listener():
                 break
-        self._transactions.note_setup()
+        self._transactions.exempt_setup_transactions()
         self._end_listener_transactions()
         return error
+
+    def _wait_to_retry_listener(self) -> bool:
+        """Waits for the backoff after child.started failed. Returns False if the worker stops."""
+        return bool(self._core.next()[0] == _core.STEP_EVENT)
 
     def _restore_signal_handlers(self) -> None:
         if not _core.has_signal_handlers(*self._signal_handlers):
@@ -415,20 +444,23 @@ class Worker:
     # ---- the loop ----------------------------------------------------------------------------
 
     def _loop(self) -> tuple[int, int | None]:
-        """Returns the number of jobs run and, if an inline job called sys.exit(), its status."""
+        """Runs jobs, failure hooks and listeners until this process must stop.
+
+        Returns the number of jobs run and, if an inline job called sys.exit(), its status.
+        """
         jobs = 0
         self._signal_handlers = _signals.save()
         while True:
             step = self._core.next()
             if step[0] == _core.STEP_JOB:
                 jobs += 1
-                attempt = Attempt(self, step[1], step[2], step[3])
+                attempt = Attempt(self, step[1], step[2], step[3])  # as in _make_attempt()
             elif step[0] == _core.STEP_HOOK:
-                attempt = self._step_attempt(*step)
+                attempt = self._make_attempt(*step)
             elif step[0] == _core.STEP_STOP:
                 return jobs, None
-            else:
-                self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
+            else:  # STEP_EVENT
+                self._retire_on_exit(self._runner.fire(*self._listeners_and_event(*step[1:])))
                 self._end_listener_transactions()
                 self._restore_signal_handlers()
                 continue
@@ -439,13 +471,13 @@ class Worker:
                 return jobs, attempt.exit_status
             del attempt
 
-    def _step_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
+    def _make_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
         """`detail` is the decoding error of a STEP_JOB, or the dead JobInfo of a STEP_HOOK."""
         if kind == _core.STEP_HOOK:
             return FailureHookAttempt(self, job, handler_index, detail)
         return Attempt(self, job, handler_index, detail)
 
-    def _step_event(
+    def _listeners_and_event(
         self, name: str, job: Job | None, queue: str | None, data: dict[str, Any]
     ) -> tuple[Sequence[Listener], Event]:
         """Returns the listeners and the Event for a STEP_EVENT."""
@@ -482,7 +514,7 @@ class Worker:
         self._save_directory()
         try:
             Transactions.active = self._transactions
-            self._transactions.note_caller()
+            self._transactions.exempt_caller_transactions()
             error = self._fire_child_started(resume=single_job)
             if isinstance(error, SystemExit):
                 exit_status = _process.exit_status(error)
@@ -522,7 +554,9 @@ class Worker:
                 ConcurrentLoop(self).run()
             else:
                 self._loop()
-            if self._core.begin_exit():
+
+            was_interrupted = self._core.begin_exit()
+            if was_interrupted:
                 _process.roll_back_sqlite()
             self._fire_child_stopping()
             self._runner.close()
