@@ -2,6 +2,10 @@
  *
  * Convenience functions on top of jobq_worker_start, _next and _finish: the complete loop for C
  * handlers, and the start of a single job in the calling process (run_next in the bindings).
+ *
+ * In a pool, jobq_worker_start returns in each forked child, which then runs the loop. In the
+ * master (the parent), it returns only after the pool has exited. To settle a job is to report its
+ * outcome.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,9 +25,9 @@ enum { RUN_NEXT_MAX_FAILURES = 5 };
 /* State for the exit handler, in case a job calls exit(). */
 static struct {
     jobq_worker *worker;
-    jobq_job *job; /* NULL between jobs */
-    bool registered;
-    bool finishing; /* a child is running the exit handlers that its jobs registered */
+    jobq_job *job;                /* NULL between jobs */
+    bool registered;              /* settle_on_exit is an exit handler of this process */
+    bool skip_inherited_handlers; /* set by run_exit_handlers for a normal exit of a child */
 } current;
 
 /* Records the outcome of a job whose handler called exit(). This runs before the exit handlers
@@ -37,8 +41,8 @@ static void settle_on_exit(int status)
     int n = known ? snprintf(text, sizeof(text), "the handler called exit(%d)", status)
                   : snprintf(text, sizeof(text), "the handler called exit()");
 
-    if (current.finishing)
-        jobq_worker_finish(current.worker);
+    if (current.skip_inherited_handlers)
+        jobq_worker_finish(current.worker); /* does not return */
     if (!job || job->settled)
         return;
     current.job = NULL;
@@ -61,11 +65,13 @@ static void register_exit_handler(jobq_worker *worker)
 {
     current.worker = worker;
     current.job = NULL;
+    /* A child always registers it, so that it runs before every inherited exit handler. */
     if (!current.registered || worker->role == JOBQ_ROLE_CHILD)
         current.registered = jobq__os_on_exit(settle_on_exit);
 }
 
-static jobq_outcome record_failure(jobq_job *job, int rc)
+/* Sets the job's error from `rc`, with the library's last message if that has the same code. */
+static jobq_outcome fail_with_error_code(jobq_job *job, int rc)
 {
     struct jobq_error err;
     const char *name = jobq_error_name(rc);
@@ -77,14 +83,15 @@ static jobq_outcome record_failure(jobq_job *job, int rc)
     return JOBQ_OUTCOME_FAILED;
 }
 
+/* A C handler returns either a jobq_outcome or a negative error code. */
 static jobq_outcome outcome_of_return(jobq_job *job, int rc)
 {
     if (rc >= 0 && rc < JOBQ_OUTCOMES)
         return (jobq_outcome)rc;
     if (rc < 0)
-        return record_failure(job, rc);
+        return fail_with_error_code(job, rc);
     jobq__error_set(JOBQ_EINVAL, "the handler returned %d, which is not a jobq_outcome", rc);
-    return record_failure(job, JOBQ_EINVAL);
+    return fail_with_error_code(job, JOBQ_EINVAL);
 }
 
 /* Flushes the job's output, so that it precedes the log line and survives a later kill. A process
@@ -106,6 +113,7 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
 
     jobq__error_clear();
     current.job = job;
+    /* If the handler was interrupted, its outcome may become TIMED_OUT or STOPPED here. */
     outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, user_data)));
     current.job = NULL;
     if (!jobq__worker_is_forked(current.worker) && current.worker->role == JOBQ_ROLE_CHILD) {
@@ -118,6 +126,7 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
     if (outcome == JOBQ_OUTCOME_FAILED &&
         !jobq_worker_may_retry(current.worker, job, has_error_class, job, /* requested */ false))
         outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+    /* A released job is available again at once. Otherwise, -1 leaves the delay to the backoff. */
     jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
 }
 
@@ -127,10 +136,12 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
  */
 static void run_exit_handlers(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker) || !current.registered ||
-        jobq_worker_begin_exit(worker))
+    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker) || !current.registered)
         return;
-    current.finishing = worker->run_conf->s.preload;
+    if (jobq_worker_begin_exit(worker))
+        return; /* a transaction may be open */
+    /* Without preload, the child was started by exec and has inherited no exit handlers. */
+    current.skip_inherited_handlers = worker->run_conf->s.preload;
     exit(0);
 }
 

@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public worker API: configuration, the choice between a pool of processes and inline mode
- * (handlers run in the calling process), and the step API (jobq_worker_next), which delegates to
- * child/child.c or inline/inline.c.
+ * The public worker API: configuration, startup, and the "step" functions, which return the next
+ * job or event to the caller's loop. jobqueue/worker.h and jobqueue/sys/worker.h document them.
+ *
+ * A worker runs in one of two modes:
+ * - Inline: handlers run in the calling process (inline/inline.c).
+ * - Pool: the calling process becomes the master. It forks children, which run handlers
+ *   (child/child.c), and a dispatcher, which fetches jobs.
+ *
+ * worker->role says what this process is, and is -1 before the first start. The control block is
+ * the state of one run that all its processes share. A worker may itself have been started by a
+ * supervisor process, to which it reports over a socket, the "channel" (pools/channel.h).
  */
 #include "worker/worker.h"
 
@@ -48,7 +56,8 @@ static void read_restart_mark(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
 
-    /* Reading would create the file, although the command may only inspect or select a store. */
+    /* A missing SQLite file has no restart requests. Reading would create it, although this worker
+     * may never run, or may be given another store. */
     if (jobq__store_file_is_missing(worker->queue->store)) {
         worker->restart_mark = (jobq_restart_mark){0, 0};
         return;
@@ -88,7 +97,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     worker->queue = queue;
     worker->role = -1;
     worker->fork_generation = jobq__fork_generation();
-    jobq__channel_adopt_instance();
+    jobq__channel_adopt_instance(); /* a supervisor determines a part of the id */
     jobq__id_new_worker(worker->id);
     worker->conf = copy_conf(conf, JOBQ_SCOPE_WORKER);
     if (!worker->conf) {
@@ -277,6 +286,8 @@ static int set_queues(jobq_worker *worker, const char *const *queues, size_t cou
     return rc;
 }
 
+/* Builds the options of this run from `overrides`, the worker's options and, for a few defaults,
+ * the connection's. */
 static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
 {
     const jobq_conf *connection = worker->queue->conf;
@@ -287,11 +298,14 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
         return jobq__error_nomem();
     if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
         return jobq__error_code();
+    /* `preload` means that children inherit the loaded application by fork. A spawned child was
+     * started by exec instead, and has loaded the application itself. */
     if (jobq_worker_is_spawned())
         worker->run_conf->s.preload = false;
     else if (worker->run_conf->is_work_command && !jobq__conf_is_set(worker->run_conf, preload))
         worker->run_conf->s.preload = JOBQ__PRELOAD_AUTO;
-    /* With --reload, HUP must stop the command, because it is what a closed terminal sends. */
+    /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
+     * stop it, because it is what a closed terminal sends. */
     if (jobq__pools_is_watched())
         worker->run_conf->s.rolling_restart = false;
     if (!jobq__conf_is_set(worker->run_conf, max_crashes))
@@ -305,8 +319,8 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
     return 0;
 }
 
-/* A store that other processes cannot see (`memory:`) requires inline mode. Tests run single jobs
- * from all of its queues with the application's worker, whose pool options then do not apply. */
+/* Selects inline mode (processes = 0) for a store that other processes cannot see (`memory:`), and
+ * rejects options that the mode cannot support. */
 static int choose_mode(jobq_worker *worker, bool single_job)
 {
     jobq__settings *settings = &worker->run_conf->s;
@@ -318,6 +332,8 @@ static int choose_mode(jobq_worker *worker, bool single_job)
             jobq__conf_format_merged_name(worker->run_conf, "max_memory", option, sizeof(option)));
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
+    /* An application's tests run single jobs with its production worker, but on this store and
+     * possibly from other queues. Options that do not fit are ignored instead of rejected. */
     if (single_job) {
         settings->processes = settings->max_processes = 0;
         if (settings->weights.count != worker->queue_count)
@@ -341,6 +357,8 @@ static void renew_identity(jobq_worker *worker)
     jobq__id_new_worker(worker->id);
 }
 
+/* Adds the last run's counters to previous_counters, before its control block is freed. LAST_AGE,
+ * the age of the last received job, is not a sum. It is replaced if that run received a job. */
 static void accumulate_counters(jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
@@ -381,11 +399,12 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
                                 .wants_idle = worker->loop.wants_idle};
     worker->started_mono_ms = jobq__clock_mono_ms();
-    return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
+    /* A spawned child leaves the ready_file alone, because its master has prepared it. */
+    return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker);
 }
 
-/* While its job runs, an inline worker can neither act on a restart request nor report to a
- * supervisor. */
+/* Rejects inline mode for one of a supervisor's named pools, and with rolling_restart. While its
+ * job runs, an inline worker can neither report to a supervisor nor act on a restart request. */
 static int check_inline(const jobq_conf *conf)
 {
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
@@ -403,6 +422,8 @@ static int check_inline(const jobq_conf *conf)
         jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
 }
 
+/* Starts the worker and returns this process's JOBQ_ROLE_*, or an error code. Like fork,
+ * jobq__master_run returns in each child. In the master, it returns once the pool has exited. */
 static int start_role(jobq_worker *worker, int *code_out)
 {
     const int rc = jobq__channel_open() ? jobq__channel_join(worker) : 0;
@@ -427,12 +448,17 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     pool = worker->run_conf->s.processes > 0;
     if (!pool)
         rc = check_inline(worker->run_conf);
-    if (rc >= 0)
-        rc = jobq__pools_start_unnamed(worker, code_out);
+    if (rc < 0)
+        return rc;
+
+    /* With rolling_restart, this process becomes a supervisor and runs the worker as a subprocess.
+     * JOBQ_POOLS_ENDED means that nothing is left to run here. */
+    rc = jobq__pools_start_unnamed(worker, code_out);
     if (rc < 0)
         return rc;
     if (rc == JOBQ_POOLS_ENDED)
         return JOBQ_ROLE_MASTER;
+
     rc = jobq__signals_install(pool);
     if (rc < 0)
         return rc;
@@ -481,7 +507,7 @@ int jobq_worker_finish(jobq_worker *worker)
 
     jobq__error_clear();
     if (worker->role == JOBQ_ROLE_CHILD)
-        jobq__child_finish(worker);
+        jobq__child_finish(worker); /* does not return */
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
     if (jobq__worker_is_forked(worker))
@@ -500,7 +526,7 @@ bool jobq_worker_is_interrupted(const jobq_worker *worker)
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
 {
     if (worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker))
-        jobq__child_retire(worker, text, n);
+        jobq__child_recycle_with_error(worker, text, n);
 }
 
 void jobq_worker_abandon_connection(jobq_worker *worker)
@@ -534,12 +560,12 @@ void jobq_worker_remove_timeout(jobq_worker *worker)
 
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
-    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n));
+    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n)); /* hides secrets */
 
     if (jobq__worker_is_forked(worker))
         return;
     if (worker->role == JOBQ_ROLE_CHILD)
-        jobq__child_retire(worker, masked.p, masked.n);
+        jobq__child_recycle_with_error(worker, masked.p, masked.n);
     else if (worker->inline_state)
         jobq__inline_fatal(worker, masked.p, masked.n);
 }
@@ -592,7 +618,8 @@ const char *jobq_worker_id(const jobq_worker *worker)
     return worker->id;
 }
 
-/* Adds the queue handle's counters, which include pushes, to those of the worker. */
+/* Returns the sum of counter i over this run, earlier runs and the queue handle, which counts
+ * pushes. LAST_AGE instead comes from the latest run that received a job. */
 int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **name_out)
 {
     const jobq__control_block *control_block = worker->shared.control_block;

@@ -5,12 +5,19 @@
  *
  * The language binding drives the loop by calling jobq_worker_next (jobq__child_next here). Each
  * call returns one "step": a job to run, an event for the listeners, or the order to stop. No
- * library frame is therefore on the stack while a handler runs. A child that reaches a limit
- * "retires": it exits after its running jobs, and is replaced.
+ * library frame is therefore on the stack while a handler runs.
  *
- * The master process forks and supervises the child. The dispatcher process sends it jobs through a
- * ring buffer in the child's slot (its area of shared memory, see ipc/shm.h). Processes forked by a
- * handler must not touch that slot.
+ * The master process forks and supervises the child. The dispatcher process sends it jobs and
+ * events as messages, through a ring buffer in the child's slot (its area of shared memory, see
+ * ipc/shm.h). The dispatcher may revoke (take back) a job until the child starts it. Processes
+ * forked by a handler must not touch the slot.
+ *
+ * A child that reaches a limit is recycled: it sets slot->retiring, exits after its running jobs,
+ * and is replaced by the master.
+ *
+ * Other processes wake the child by incrementing slot->wakeup. The child reads that counter into
+ * `seen` before it looks for work, and sleeps only while the counter still has that value. It
+ * therefore misses no wakeup.
  */
 #include "worker/child/child.h"
 
@@ -86,7 +93,8 @@ void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...)
     jobq__child_wake_master(worker);
 }
 
-static void write_fatal(jobq__slot *slot, const char *text, size_t n)
+/* Leaves a message in the slot that is reported as the cause if this child dies. */
+static void set_crash_message(jobq__slot *slot, const char *text, size_t n)
 {
     if (!text)
         return;
@@ -95,9 +103,9 @@ static void write_fatal(jobq__slot *slot, const char *text, size_t n)
     atomic_store(&slot->fatal_n, (uint32_t)n);
 }
 
-void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
+void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n)
 {
-    write_fatal(worker->child->slot, text, n);
+    set_crash_message(worker->child->slot, text, n);
     if (text && n > 0)
         jobq__child_recycle(worker, "%.*s", (int)n, text);
     else
@@ -106,98 +114,102 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- recycling ------------------------------------------------------------------------------- */
 
-/* Announces that this child will be recycled soon, so the master forks its replacement early. With
- * a wider recycle_scope, that replacement could miss a change of the code. */
-static void set_recycle_due(const jobq_worker *worker)
+/* Tells the master that this child will be recycled soon, so that it forks the replacement now.
+ * This is skipped if the option recycle_scope covers the whole pool. Recycling then serves to load
+ * newly deployed code, which a replacement that starts early could miss. */
+static void request_early_replacement(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope == JOBQ__RECYCLE_CHILD &&
         !atomic_exchange(&worker->child->slot->recycle_due, 1))
         jobq__child_wake_master(worker);
 }
 
-/* Returns the memory growth in MB if it exceeds the limit, otherwise 0. Requests a replacement at
- * 95% of the limit. */
-static int64_t measure_memory(const jobq_worker *worker)
+/* Recycles the child if it has grown by more than the memory limit, and returns whether it has. */
+static bool recycle_if_grown(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     const int64_t limit_mb = worker->run_conf->s.recycle_memory_mb;
     int64_t kb;
 
     if (!limit_mb)
-        return 0;
+        return false;
     kb = jobq__memory_check(&child->memory, limit_mb * 1024);
-    if (kb > limit_mb * 1024 / 20 * 19)
-        set_recycle_due(worker);
-    return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
+    if (kb > limit_mb * 1024 / 20 * 19) /* 95% of the limit */
+        request_early_replacement(worker);
+    if (kb <= limit_mb * 1024)
+        return false;
+    jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
+                        (long long)((kb + 1023) / 1024), (long long)limit_mb);
+    return true;
 }
 
-/* With the option recycle_scope, one child's limit recycles the whole pool (master/recycle.c). Call
- * this before retiring, or the master could fork a replacement that takes another job. */
-static void report_limit(const jobq_worker *worker)
+/* If the option recycle_scope asks for it, recycles the whole pool because this child has reached a
+ * limit (master/recycle.c). Call this before jobq__child_recycle, or the master could fork a
+ * replacement that takes another job. */
+static void recycle_pool_if_configured(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope != JOBQ__RECYCLE_CHILD)
         jobq__control_block_reach_limit(worker->shared.control_block);
 }
 
-static void retire_at_job_limit(const jobq_worker *worker)
+static void recycle_if_at_job_limit(const jobq_worker *worker)
 {
     const int64_t max = worker->run_conf->s.recycle_jobs;
 
     if (!max || atomic_load(&worker->child->slot->jobs_run) < max)
         return;
-    report_limit(worker);
+    recycle_pool_if_configured(worker);
     jobq__child_recycle(worker, "it reached the recycle_jobs limit of %lld", (long long)max);
 }
 
-static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
+/* Recycles the child if it has reached recycle_time, and returns whether it has. */
+static bool recycle_if_old(const jobq_worker *worker, int64_t now_ms)
 {
     const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
 
     if (!limit_ms || now_ms - worker->child->started_ms < limit_ms)
         return false;
-    report_limit(worker);
+    recycle_pool_if_configured(worker);
     jobq__child_recycle(worker, "it reached the recycle_time limit of %g s",
                         (double)limit_ms / 1000);
     return true;
 }
 
 /* Requests a replacement when the child enters the last quarter of recycle_jobs. */
-void jobq__child_check_recycle_due(const jobq_worker *worker)
+void jobq__child_announce_job_limit(const jobq_worker *worker)
 {
     const int64_t max = worker->run_conf->s.recycle_jobs;
 
     if (max && max - atomic_load(&worker->child->slot->jobs_run) <= jobq__max(max / 4, 1))
-        set_recycle_due(worker);
+        request_early_replacement(worker);
 }
 
-void jobq__child_check_stdio(jobq_worker *worker)
+void jobq__child_restore_stdio(jobq_worker *worker)
 {
     static const char reason[] = "a job closed or redirected standard output or standard error";
 
     if (!jobq__stdio_guard_restore(&worker->stdio) && !atomic_load(&worker->child->slot->retiring))
-        jobq__child_retire(worker, reason, sizeof(reason) - 1);
+        jobq__child_recycle_with_error(worker, reason, sizeof(reason) - 1);
 }
 
-/* Whether the process has grown halfway to max_memory. It is then replaced, so that a job is not
- * killed for the memory that earlier jobs have left behind. */
-static bool lacks_free_memory(const struct jobq__child *child, int64_t max_mb)
+/* Whether the process has grown halfway from its initial size to max_memory, the size at which the
+ * master kills it. It is then recycled, so that a job is not killed for the memory that earlier
+ * jobs have left behind. */
+static bool is_halfway_to_max_memory(const struct jobq__child *child, int64_t max_mb)
 {
     return max_mb &&
            child->slot->meter.resident_kb > (child->initial_resident_kb + max_mb * 1024) / 2;
 }
 
-void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
+void jobq__child_recycle_if_at_limit(jobq_worker *worker, int64_t now_ms)
 {
     const jobq__settings *limits = &worker->run_conf->s;
-    const int64_t used_mb = measure_memory(worker);
+    const bool recycled = recycle_if_grown(worker);
 
-    if (used_mb > 0)
-        jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
-                            (long long)used_mb, (long long)limits->recycle_memory_mb);
-    else if (lacks_free_memory(worker->child, limits->max_memory_mb))
+    if (!recycled && is_halfway_to_max_memory(worker->child, limits->max_memory_mb))
         jobq__child_recycle(worker, "it has grown halfway to max_memory");
-    retire_at_job_limit(worker);
-    retire_if_old(worker, now_ms);
+    recycle_if_at_job_limit(worker);
+    recycle_if_old(worker, now_ms);
 }
 
 /* Runs on the first step, after the child.started listeners. */
@@ -220,7 +232,7 @@ static void complete_startup(jobq_worker *worker)
 /* ---- the step API ---------------------------------------------------------------------------- */
 
 /* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
-static bool may_begin(const jobq_worker *worker)
+static bool may_start_jobs(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
 
@@ -229,7 +241,9 @@ static bool may_begin(const jobq_worker *worker)
            !atomic_load(&worker->child->slot->exit_requested);
 }
 
-static void skip_message(const jobq_worker *worker)
+/* Frees the current message when it produces no result, as with an event or a revoked job. A result
+ * would wake the dispatcher, so this function does that instead once the ring is empty. */
+static void discard_message(const jobq_worker *worker)
 {
     jobq__child_release_message(worker->child);
     if (jobq__ring_is_empty(&worker->child->slot->jobs))
@@ -259,7 +273,8 @@ static void publish_veto(const jobq_worker *worker)
         veto = JOBQ__VETO_REQUESTED;
     if (atomic_exchange(&slot->vetoed, veto) != veto || loop->failed)
         jobq__child_wake_dispatcher(worker);
-    /* The cause may be in this process, such as a connection that does not reconnect. */
+    /* A listener that used to work now fails repeatedly. A new process may cure that, for example
+     * if a connection does not reconnect. */
     if (loop->failures > 1 && loop->has_succeeded)
         jobq__child_recycle(worker, "a listener keeps failing");
 }
@@ -294,14 +309,15 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
     return jobq__child_open_job(worker, message, job_out);
 }
 
-/* A job that is delivered only to look up its handler (scheduler/resolve.h) does not run yet, so no
- * `looping` event precedes it. */
+/* Whether the `looping` event must precede this job. An `unresolved` job needs none, because it
+ * does not run yet: it is sent only to learn its handler's options (scheduler/resolve.h). */
 static bool needs_looping_event(const jobq_worker *worker, const jobq__job_message *message)
 {
     return worker->loop.wants_looping && !message->policy.unresolved;
 }
 
-/* Returns a JOBQ_STEP_* value, an error code, or 0 if there is nothing to do. */
+/* Takes the next job or event from the ring. Returns a JOBQ_STEP_* value, an error code, or 0 if
+ * the ring is empty or its first job cannot start now. */
 static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
@@ -318,7 +334,7 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
         if (!message)
             return 0;
         is_job = is_assigned_job(slot, message);
-        if (is_job && (!may_begin(worker) || !jobq__child_can_start(child, message)))
+        if (is_job && (!may_start_jobs(worker) || !jobq__child_can_start(child, message)))
             return 0;
         if (is_job && needs_looping_event(worker, message)) {
             step = jobq__loop_before_job(worker, &child->event, jobq__clock_mono_ms(), event_out);
@@ -329,14 +345,14 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
         step = open_message(worker, message, cursor, job_out, event_out);
         if (step != 0)
             return step;
-        skip_message(worker);
+        discard_message(worker);
     }
 }
 
-/* For a child that runs an event loop: asks to be woken through the slot's pipe. `seen` is the
- * value of slot->wakeup from before the child last looked for work. Returns true if a wakeup has
- * arrived since then, in which case the caller must look again instead of waiting. */
-static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
+/* For a child that runs an event loop: asks to be woken through the slot's pipe. Returns true if
+ * the child may now wait. Returns false if it was woken since it read `seen`, and must look for
+ * work again. */
+static bool begin_fd_wait(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
 
@@ -344,22 +360,22 @@ static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
     if (worker->child->running == 0 && getppid() != worker->master_pid)
         _exit(1); /* the master has died */
     atomic_store(&slot->sleeping, JOBQ__ASLEEP_ON_FD);
-    worker->child->polled = true;
+    worker->child->waits_on_fd = true;
     if (atomic_load(&slot->wakeup) == seen)
-        return false;
+        return true;
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
-    return true;
+    return false;
 }
 
-/* Ends a wait that wait_by_fd began. The pipe is drained even if `sleeping` is already AWAKE,
- * because the waking process resets that field before it writes to the pipe. */
-static void end_poll(const jobq_worker *worker)
+/* Ends the wait after begin_fd_wait, if any. The pipe is drained even if `sleeping` is already
+ * AWAKE, because the waking process resets that field before it writes to the pipe. */
+static void end_fd_wait(const jobq_worker *worker)
 {
-    const int fd = worker->child->polled ? jobq__child_fd(worker) : -1;
+    const int fd = worker->child->waits_on_fd ? jobq__child_fd(worker) : -1;
 
-    if (worker->child->polled)
+    if (worker->child->waits_on_fd)
         atomic_store(&worker->child->slot->sleeping, JOBQ__AWAKE);
-    worker->child->polled = false;
+    worker->child->waits_on_fd = false;
     if (fd >= 0)
         jobq__fd_drain(fd);
 }
@@ -400,17 +416,18 @@ static int end_step(jobq_worker *worker)
     if (child->running && child->exclusive)
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
-    jobq__hook_close(worker);
+    jobq__hook_close(worker); /* in case the step ran a `failed` callback */
     if (child->running == 0)
         jobq__signals_reset_timers_and_mask();
     if (child->has_message && child->message_is_event)
-        skip_message(worker); /* an event has no result to wake the dispatcher */
+        discard_message(worker);
     else
         jobq__child_release_message(child);
     return 0;
 }
 
-/* Waits for the backoff after a failed `child.started` listener. */
+/* After a `child.started` listener has failed: waits for the backoff and returns that event again,
+ * or JOBQ_STEP_STOP if the child must exit first. */
 static int retry_start(jobq_worker *worker, jobq_event **event_out)
 {
     jobq__slot *slot = worker->child->slot;
@@ -427,7 +444,8 @@ static int retry_start(jobq_worker *worker, jobq_event **event_out)
     }
 }
 
-/* Publishes what the listeners have decided. Returns false if the child retired during start-up. */
+/* Completes the startup on the first call, and publishes whether the listeners allow jobs. Returns
+ * false if the child was recycled during its startup and must stop. */
 static bool begin_step(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
@@ -454,7 +472,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     rc = end_step(worker);
     if (rc < 0)
         return rc;
-    end_poll(worker);
+    end_fd_wait(worker);
     if (!begin_step(worker))
         return JOBQ_STEP_STOP;
 
@@ -474,12 +492,12 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
             rc = next_loop_event(worker, /* idle */ true, event_out);
         if (rc != 0)
             return rc;
-        if (retire_if_old(worker, jobq__clock_mono_ms()))
+        if (recycle_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
         jobq__child_close_connections(worker, CONNECTION_IDLE_MS);
         if (wait)
             sleep_idle(worker, seen);
-        else if (!wait_by_fd(worker, seen))
+        else if (begin_fd_wait(worker, seen))
             return JOBQ_STEP_WAIT;
     }
 }
@@ -493,6 +511,9 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_wakeups[worker->slot][0];
 }
 
+/* Tells the master that this child is about to run its exit handlers. Returns true if a job may
+ * have left a transaction open. The application's network connections are then closed, so that an
+ * exit handler cannot commit that transaction. */
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
     const bool roll_back = worker->interrupted || worker->abandoned_connection;
@@ -503,7 +524,7 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
         return false;
     if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
                                         jobq__clock_mono_ms()))
-        return roll_back;
+        return roll_back; /* a repeated call */
     jobq__child_wake_master(worker);
     if (roll_back)
         jobq__connections_detach(worker);
@@ -521,6 +542,8 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
     fflush(stderr);
     if (!worker->interrupted && !worker->abandoned_connection)
         jobq__child_close_connections(worker, /* min_idle_ms */ 0);
+    /* The other streams are flushed only if they cannot hold output inherited from the master,
+     * which would be written twice. */
     if (worker->stdio_flushed || !worker->run_conf->s.preload)
         fflush(NULL);
     if (worker->child->running)
@@ -598,7 +621,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     if (!child || !child->attempts) {
         static const char text[] = "out of memory while starting a child";
 
-        write_fatal(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
+        set_crash_message(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
         _exit(1);
     }
 
@@ -607,17 +630,19 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
-    atomic_store(&child->slot->runs_used, 1);
+    atomic_store(&child->slot->runs_used, 1); /* entries for running jobs; job.c adds more */
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }
 
+/* With preload=false, a forked child executes the worker's command line and loads the application
+ * itself. The new program calls this function to become a child of the pool again. */
 int jobq__child_join(jobq_worker *worker)
 {
     const int slot = jobq__spawn_attach(worker);
 
     if (slot < 0)
         return slot;
-    jobq__os_kill_on_parent_exit(); /* the fallback does not survive exec */
+    jobq__os_kill_on_parent_exit(); /* again, because only Linux keeps this across exec */
     if (getppid() != worker->master_pid)
         _exit(1);
     jobq_queue_disconnect(worker->queue);
@@ -626,6 +651,8 @@ int jobq__child_join(jobq_worker *worker)
     return JOBQ_ROLE_CHILD;
 }
 
+/* Turns a new fork of the master into a child. `spawn_fd` is the file that holds the shared memory
+ * if the child must execute the command line (preload=false), and otherwise -1. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
 {
     detach_from_master(worker, slot);
@@ -636,7 +663,7 @@ void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
         jobq__spawn_exec(worker, spawn_fd, slot);
         snprintf(text, sizeof(text), "cannot execute the worker's command line: %s",
                  strerror(errno));
-        write_fatal(worker->child->slot, text, strlen(text));
+        set_crash_message(worker->child->slot, text, strlen(text));
         _exit(1);
     }
     if (worker->hooks.after_fork_child)

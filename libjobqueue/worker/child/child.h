@@ -3,6 +3,10 @@
  * Private state of a child (a process that runs handlers), used by the files in this directory. Its
  * slot is the shared memory through which it talks to the dispatcher process, which fetches the
  * jobs, and to the master process, which supervises it (see ipc/shm.h).
+ *
+ * Jobs and events arrive as messages in the slot's job ring (a ring buffer). The language binding
+ * calls jobq__child_next in a loop, and each call returns a JOBQ_STEP_* value that says what to do
+ * next. To recycle a child is to let it exit after its running jobs, and to replace it.
  */
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
@@ -41,29 +45,34 @@ struct jobq__child {
     jobq__child_attempt *attempts; /* slot->concurrency entries */
     uint32_t running;              /* entries in use */
     bool exclusive;                /* the running job allows no concurrent jobs */
-    bool has_message, message_has_overflow, message_is_event;
-    bool polled; /* the last step was JOBQ_STEP_WAIT */
+    bool has_message;              /* the current message still occupies the ring */
+    bool message_has_overflow;     /* its body is in `overflow` */
+    bool message_is_event;
+    bool waits_on_fd; /* the child has asked to be woken through jobq__child_fd */
     int64_t started_ms;
     int64_t handlers_reset_us; /* when the signal handlers were last restored */
     jobq__memory_gauge memory;
-    int64_t initial_resident_kb; /* measured only with max_memory */
-    jobq__buf job_error, result_data;
+    int64_t initial_resident_kb;      /* measured only with max_memory */
+    jobq__buf job_error, result_data; /* reused for encoding */
     jobq__child_connection connections[JOBQ__CHILD_CONNECTIONS];
     jobq_event event;
-    jobq_job event_job;
+    jobq_job event_job; /* the job that `event` is about */
 };
 
 /* child.c, for worker.c and the master */
-/* Right after the fork. With a spawn_fd >= 0 (preload=false) it executes the command line. */
+
+/* Turns a new fork of the master into a child. `spawn_fd` is normally -1. With preload=false it is
+ * the file that holds the shared memory, and the child executes the worker's command line. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd);
-/* In the program executed that way. Returns JOBQ_ROLE_CHILD or an error code. */
+/* Makes the program executed that way a child again. Returns JOBQ_ROLE_CHILD or an error code. */
 int jobq__child_join(jobq_worker *worker);
 /* If `wait` is false, returns JOBQ_STEP_WAIT instead of sleeping. */
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
+/* Returns the descriptor to wait on after JOBQ_STEP_WAIT, or -1. */
 int jobq__child_fd(const jobq_worker *worker);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
-/* Asks for this child to be replaced. If it dies during a job, `text` becomes that job's error. */
-void jobq__child_retire(jobq_worker *worker, const char *text, size_t n);
+/* Recycles this child. If it dies during a job, `text` (may be NULL) becomes that job's error. */
+void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n);
 
 /* child.c, for this directory */
 void jobq__child_wake_dispatcher(const jobq_worker *worker);
@@ -71,17 +80,17 @@ void jobq__child_wake_master(const jobq_worker *worker);
 /* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the buffer
  * was checked. Returns false if the worker is exiting and will store no more results. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen);
-/* Asks for this child to be replaced after its running jobs. The first reason is logged. Unlike
- * jobq__child_retire, this never records the reason as the cause of a crash. */
+/* Recycles this child. The reason from the first call is logged. */
 void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...) JOBQ_PRINTF(2, 3);
-/* Retires the child if it has reached the memory, recycle_jobs or recycle_time limit. */
-void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms);
-void jobq__child_check_recycle_due(const jobq_worker *worker);
-/* After a job: retires the child if the job closed or redirected descriptor 1 or 2. */
-void jobq__child_check_stdio(jobq_worker *worker);
+/* Recycles the child if it has reached the memory, recycle_jobs or recycle_time limit. */
+void jobq__child_recycle_if_at_limit(jobq_worker *worker, int64_t now_ms);
+/* If the child is close to recycle_jobs, asks the master to fork its replacement in advance. */
+void jobq__child_announce_job_limit(const jobq_worker *worker);
+/* Reopens descriptors 1 and 2 if a job closed them. Recycles the child if either had changed. */
+void jobq__child_restore_stdio(jobq_worker *worker);
 
 /* store_access.c */
-int jobq__child_progress(jobq_job *job);
+int jobq__child_progress(jobq_job *job); /* passes the progress to the dispatcher; returns 0 */
 /* Encodes the job's result. A large result may have to wait for the overflow buffer. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
@@ -89,6 +98,7 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
  * job is requeued. */
 void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
                                  jobq__result_message *result);
+/* Lends the job a store connection until jobq__child_release_store. Returns 0 or an error code. */
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
 void jobq__child_release_store(const jobq_job *job);
 /* If no job is running, closes the connections that have not been used for `min_idle_ms`. */
@@ -97,8 +107,9 @@ void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms);
 /* job.c */
 /* Whether the job may start alongside the running ones. */
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message);
-/* Call after jobq__slot_begin. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if a
- * failure hook was postponed. */
+/* Starts a job that jobq__slot_begin has claimed. Returns JOBQ_STEP_JOB or an error code. For a job
+ * that runs a dead job's `failed` callback, returns JOBQ_STEP_HOOK, or 0 if the dead job could not
+ * be loaded. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out);
 /* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts the jobs from a child's job ring, implements the operations on a running job, and settles
- * it (reports its outcome) through the result ring.
+ * Runs in a child process. Starts the jobs from its job ring, implements the operations on a
+ * running job, and settles the job (reports its outcome) through the result ring.
  *
- * Both rings are in the child's slot, the memory that it shares with the dispatcher and the master
- * (ipc/shm.h). A job is identified there by its delivery number. A "run entry" tells the master
- * about a running job, so that the master can enforce its timeout. A mark is a flag that the
- * dispatcher sets on a running job.
+ * Both ring buffers are in the child's slot (ipc/shm.h), the memory that it shares with the
+ * dispatcher process, which talks to the store, and the master process, which enforces timeouts.
+ *
+ * A running job has two records, both at the index job->concurrency_slot: an attempt, which is
+ * private, and a run entry, which the other processes read. Later jobs reuse them. Shared data is
+ * therefore tagged with the delivery number, which identifies one reservation of a job. For
+ * example, the log belongs to a job only if run->log_delivery equals its number. 0 means no job.
  */
 #include <string.h>
 #include <sys/ioctl.h>
@@ -24,7 +27,7 @@
 
 enum { PAYLOAD_RETAINED_MAX = 65536, OUTPUT_POLL_US = 100, OUTPUT_POLLS = 10000 };
 
-static int check_process(const jobq_job *job)
+static int check_not_forked(const jobq_job *job)
 {
     if (jobq__worker_is_forked(job->owner))
         return jobq__error_set(JOBQ_EFORKED,
@@ -32,6 +35,7 @@ static int check_process(const jobq_job *job)
     return 0;
 }
 
+/* Whether this is an internal job that runs the `failed` callback of a dead job. */
 static bool is_failure_hook(const jobq_job *job)
 {
     return jobq__queue_is_internal(job->queue);
@@ -71,7 +75,8 @@ bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_mess
             child->running < child->slot->concurrency && child->running < message->concurrency);
 }
 
-/* Returns the first free entry, which is always 0 for an exclusive job (one that runs alone). */
+/* Counts the job as running and returns the index of the first free attempt. That is always 0 for
+ * an exclusive job (one that runs alone). */
 static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *message)
 {
     uint32_t i = 0;
@@ -109,7 +114,9 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
     }
 }
 
-/* The log is copied, because the next job may overwrite it before the dispatcher has read it. */
+/* Sends the dispatcher one message: `result`, the encoded error, the result data (unless it is in
+ * the overflow buffer) and the job's log. The log is copied, because the next job may overwrite it.
+ * It is omitted for a successful job that the store will not keep. */
 static void write_result(const jobq_job *job, jobq__result_message *result)
 {
     const jobq_worker *worker = job->owner;
@@ -136,8 +143,8 @@ static void write_result(const jobq_job *job, jobq__result_message *result)
     jobq__ring_publish(&child->slot->results, n);
 }
 
-/* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
-static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outcome outcome)
+/* Recycles the child if the job may have left it in an unknown state. Returns whether it did. */
+static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outcome outcome)
 {
     const struct jobq__child *child = worker->child;
 
@@ -152,9 +159,10 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
     return outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
-/* Waits, for about a second at most, until the master has read the job's output, because a pipe
- * does not show where the next job's begins. */
-static void finish_output(jobq__slot *slot)
+/* With JSON output, the master reads this child's stdout from a pipe and labels it with
+ * output_job_id. This waits, for about a second at most, until the pipe is empty, so that no output
+ * gets the id of the next job. */
+static void wait_until_output_is_read(jobq__slot *slot)
 {
     for (int i = 0; i < OUTPUT_POLLS; i++) {
         int unread_bytes = 0;
@@ -166,8 +174,10 @@ static void finish_output(jobq__slot *slot)
     slot->output_job_id[0] = '\0';
 }
 
-/* The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
- * The delivery is marked ENDED only after its result has been published. */
+/* Reports the job's outcome to the dispatcher and frees its attempt.
+ *
+ * The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
+ * jobq__slot_end declares the job ended only after its result has been published. */
 static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
@@ -181,14 +191,14 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
                                    .ran_us = -1,
                                    .ended_mono_ms = now_us / 1000};
 
-    if (check_process(job) < 0)
+    if (check_not_forked(job) < 0)
         return JOBQ_EFORKED;
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
 
     atomic_store(&run_of(job)->delivery_number, 0);
     result.has_reset_limits = job->has_reset_counters;
-    result.in_step = job->running_step != NULL;
+    result.in_step = job->running_step != NULL; /* steps: see reset_limits */
     result.cause = job->cause;
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
@@ -200,9 +210,10 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
             atomic_fetch_add(&slot->jobs_run, 1);
     }
 
-    result.after_exit = retire_if_unsafe(worker, job, job->handler_outcome);
-    jobq__child_check_stdio(worker);
-    jobq__child_check_limits(worker, result.ended_mono_ms);
+    /* after_exit makes the dispatcher store the outcome only once this process is gone. */
+    result.after_exit = recycle_if_unsafe(worker, job, job->handler_outcome);
+    jobq__child_restore_stdio(worker);
+    jobq__child_recycle_if_at_limit(worker, result.ended_mono_ms);
 
     if (!jobq__job_error_is_empty(&job->job_error)) {
         jobq__job_error_write(&child->job_error, &job->job_error);
@@ -210,7 +221,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     }
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
-    else if (jobq__job_revision(job, outcome).p)
+    else if (jobq__job_revision(job, outcome).p) /* a new payload for the retry */
         jobq__child_encode_revision(worker, job, &result);
 
     write_result(job, &result);
@@ -218,12 +229,13 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     release_attempt(child, attempt_of(job));
     jobq__child_wake_dispatcher(worker);
     if (slot->output_job_id[0])
-        finish_output(slot);
+        wait_until_output_is_read(slot);
     return 0;
 }
 
-/* The steps of concurrent jobs call this from several threads. */
-static void record_error(const jobq_job *job)
+/* Saves the job's error for the dispatcher to use if this process dies. The slot has room for one
+ * error, and concurrent jobs may call this from several threads. */
+static void save_error_in_slot(const jobq_job *job)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     jobq__slot *slot = child_of(job)->slot;
@@ -250,14 +262,18 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     if (jobq__worker_is_forked(job->owner))
         return;
     if (!jobq__job_error_is_empty(&job->job_error))
-        record_error(job);
+        save_error_in_slot(job);
     run->recorded_cause = job->cause;
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
     atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* Publishes what the master needs to enforce the timeout, and the dispatcher if the child dies. */
+/* Restarts the job's timeout by giving the master a new deadline.
+ *
+ * This happens around steps, the named parts of a handler whose results are stored. A step can have
+ * its own timeout and backoff, and a stored step resets the job's count of tries. These details are
+ * published too, because the dispatcher needs them if this child dies. */
 static void reset_limits(jobq_job *job)
 {
     jobq__run *run = run_of(job);
@@ -276,6 +292,7 @@ static void reset_limits(jobq_job *job)
     jobq__child_wake_master(job->owner);
 }
 
+/* The dispatcher reports a lost lease or a cancellation by marking the job in the slot. */
 static bool is_lease_lost(const jobq_job *job)
 {
     const uint64_t delivery_number = delivery_of(job);
@@ -295,7 +312,7 @@ static bool is_job_cancelled(const jobq_job *job)
 /* The dispatcher renews the lease, so this only checks that it has not been lost. */
 static int extend_job(jobq_job *job)
 {
-    if (check_process(job) < 0)
+    if (check_not_forked(job) < 0)
         return JOBQ_EFORKED;
     return is_lease_lost(job) ? jobq__job_lease_lost_error(job) : 0;
 }
@@ -307,6 +324,7 @@ static int report_progress(jobq_job *job)
     return rc < 0 ? rc : jobq__child_progress(job);
 }
 
+/* Returns the job's log buffer, emptied on first use, or NULL if the job can no longer log. */
 static jobq__log_ring *open_log(jobq_job *job)
 {
     if (jobq__worker_is_forked(job->owner) || !delivery_of(job))
@@ -319,10 +337,10 @@ static jobq__log_ring *open_log(jobq_job *job)
     return log_of(job);
 }
 
-/* The lease is not checked here, because the store checks it with the statement. */
+/* Lends the job a store connection. The store checks the lease itself when the job uses it. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
-    if (check_process(job) < 0)
+    if (check_not_forked(job) < 0)
         return JOBQ_EFORKED;
     return jobq__child_acquire_store(job, access);
 }
@@ -345,6 +363,8 @@ static bool is_job_stopping(const jobq_job *job)
     return atomic_load(&worker->shared.control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
+/* Consumes the interrupt (a timeout or a stop) that the master has sent to this job, and tells the
+ * master that it has arrived. Returns its JOBQ_INTERRUPT_* kind, or NONE if none is pending. */
 static int receive_interrupt(jobq_job *job)
 {
     jobq__run *run = run_of(job);
@@ -363,6 +383,7 @@ static int receive_interrupt(jobq_job *job)
     return (int)atomic_load(&run->interrupt_kind);
 }
 
+/* Returns the kind of interrupt that was sent to this job, whether or not it was consumed. */
 static int get_interruption(const jobq_job *job)
 {
     const jobq__run *run = run_of(job);
@@ -405,14 +426,15 @@ static int fail_out_of_memory(jobq_worker *worker)
 {
     static const char text[] = "out of memory while receiving a job";
 
-    jobq__child_retire(worker, text, sizeof(text) - 1);
+    jobq__child_recycle_with_error(worker, text, sizeof(text) - 1);
     return jobq__error_nomem();
 }
 
 enum { HANDLER_RESET_INTERVAL_US = 5000 };
 
-/* Restoring the signal handlers takes longer than a short job, so a binding that sees a change
- * calls jobq_worker_reset_signals. This periodic reset covers the changes that it cannot see. */
+/* Undoes earlier jobs' changes to signal handlers, at most once per interval, because that takes
+ * longer than a short job. This is only a fallback: a language binding that notices such a change
+ * calls jobq_worker_reset_signals at once. */
 static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
 {
     if (child->running > 1 || now_us - child->handlers_reset_us < HANDLER_RESET_INTERVAL_US)
@@ -421,7 +443,7 @@ static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
     jobq__signals_reset_handlers(/* all */ false);
 }
 
-static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
+static jobq_job *get_or_create_job(jobq_worker *worker, uint32_t i)
 {
     jobq__child_attempt *attempt = &worker->child->attempts[i];
 
@@ -430,11 +452,13 @@ static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
     return attempt->job;
 }
 
+/* Decodes the message into the job of attempt i. Returns false if memory runs out. A concurrent job
+ * gets a copy of its payload, and its message is released so that the next one can be read. */
 static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, uint32_t i,
                          int64_t now_ms)
 {
     struct jobq__child *child = worker->child;
-    jobq_job *job = job_of_attempt(worker, i);
+    jobq_job *job = get_or_create_job(worker, i);
 
     if (!job ||
         !jobq__decode_job(message, child->overflow,
@@ -461,6 +485,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     const int64_t timeout_ms = message->policy.timeout_ms;
     const uint64_t delivery_number = message->delivery, dead_job_n = message->dead_job_n;
 
+    /* An unresolved job does not run yet. It is sent only to learn its handler's options. */
     if (!message->policy.unresolved)
         jobq__loop_job_started(worker);
     child->attempts[i].delivery_number = delivery_number;
@@ -472,13 +497,13 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     reset_signal_handlers(child, now_us);
-    jobq__child_check_recycle_due(worker);
+    jobq__child_announce_job_limit(worker);
 
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);
     atomic_store(&run->delivery_number, delivery_number);
     if (timeout_ms || worker->run_conf->s.max_memory_mb)
-        jobq__child_wake_master(worker);
+        jobq__child_wake_master(worker); /* it enforces both limits */
     *job_out = child->attempts[i].job;
     return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_n) : JOBQ_STEP_JOB;
 }

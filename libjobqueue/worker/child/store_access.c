@@ -15,11 +15,11 @@
 #include "util/clock.h"
 #include "worker/child/child.h"
 
-enum { RESULT_RETAINED_MAX = 65536 };
+enum { RESULT_RETAINED_MAX = 65536 }; /* a larger encoding buffer is freed after use */
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-/* No wakeup is needed, because the dispatcher polls while jobs are running. */
+/* Writes the job's progress to the slot. The dispatcher polls it there, so it needs no wakeup. */
 int jobq__child_progress(jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
@@ -51,6 +51,8 @@ static bool wait_for_result_buffer(const jobq_worker *worker)
     }
 }
 
+/* Copies a result to the slot's overflow buffer, which holds one result at a time. Returns false if
+ * it does not fit or the worker is exiting. */
 static bool write_large_result(const jobq_worker *worker, uint64_t delivery_number,
                                const jobq__buf *result_data)
 {
@@ -65,6 +67,8 @@ static bool write_large_result(const jobq_worker *worker, uint64_t delivery_numb
     return true;
 }
 
+/* Makes the message refer to child->result_data. Small data stays there, and job.c later copies it
+ * into the message. Large data moves to the overflow buffer. If that fails, result_n is 0. */
 static void attach_result_data(const jobq_worker *worker, jobq__result_message *result)
 {
     struct jobq__child *child = worker->child;
@@ -92,14 +96,15 @@ void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
     jobq__buf_reset(&worker->child->result_data);
     jobq__buf_add(&worker->child->result_data, job->revision.p, job->revision.n);
     attach_result_data(worker, result);
+    /* If the revision could not be passed on, STOPPED requeues the job without using a try. */
     if (result->result_n == 0)
         result->outcome = JOBQ_OUTCOME_STOPPED;
 }
 
 /* ---- the connections for steps and fenced statements ----------------------------------------- */
 
-/* Takes the first free one, so that another is opened only when calls overlap. A store in a file
- * has one writer at a time, and gets one connection. */
+/* Locks and returns the first free connection, so that another is opened only when calls overlap.
+ * Waits for one if all are busy. SQLite has one writer at a time, so it gets one connection. */
 static jobq__child_connection *lock_connection(const jobq_worker *worker, const jobq_job *job)
 {
     jobq__child_connection *connections = worker->child->connections;
@@ -112,6 +117,7 @@ static jobq__child_connection *lock_connection(const jobq_worker *worker, const 
     return &connections[job->concurrency_slot % count];
 }
 
+/* Fills `access` with a connection that the job may use until jobq__child_release_store. */
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     const jobq_worker *worker = job->owner;
@@ -123,7 +129,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     access->lease_ms = worker->run_conf->s.lease_ms;
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
     if (worker->shared.concurrency <= 1 && jobq__store_is_open(access->store))
-        return 0; /* the application has a connection already */
+        return 0; /* without concurrent jobs, the application's open connection can be shared */
     connection = lock_connection(worker, job);
     if (!connection->queue)
         rc = jobq_queue_clone(worker->queue, &connection->queue);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * Detaches a forked child from the application's inherited connections, because two processes on
- * one connection would receive each other's replies. connections.h lists the sockets that stay
- * open.
+ * one connection would receive each other's replies. Each connection is replaced by a socket whose
+ * peer has closed, so its client reacts as it does to a server restart.
+ *
+ * Datagram and listening sockets, socket pairs, the worker's output and the addresses in the option
+ * shared_sockets are left alone.
  */
 #include "worker/common/connections.h"
 
@@ -32,7 +35,7 @@ typedef struct {
 
 /* ---- classifying a descriptor ---------------------------------------------------------------- */
 
-/* Returns false if the peer has no address, as in a socket pair. */
+/* Fills info->address. Returns false if the peer has no address, as in a socket pair. */
 static bool format_address(connection_info *info)
 {
     const char *path = info->peer.local.sun_path;
@@ -42,6 +45,7 @@ static bool format_address(connection_info *info)
         /* An abstract address starts with a NUL byte, which is shown as "@". */
         snprintf(info->address, sizeof(info->address), "%c%.107s", path[0] ? path[0] : '@',
                  path + 1);
+        /* On Linux it may consist only of NUL bytes, and is then recognized by its length. */
         return path[0] || path[1] || (JOBQ__LINUX && info->peer_size > sizeof(sa_family_t));
     }
     if (getnameinfo(&info->peer.any, info->peer_size, host, sizeof(host), port, sizeof(port),
@@ -128,7 +132,7 @@ void jobq__connections_detach(const jobq_worker *worker)
     jobq__process_each_fd(detach_one, &(scan_context){.worker = worker});
 }
 
-static int mark_one(void *user_data, int fd)
+static int set_close_on_exec(void *user_data, int fd)
 {
     const scan_context *context = user_data;
     connection_info info;
@@ -140,10 +144,10 @@ static int mark_one(void *user_data, int fd)
 
 void jobq__connections_close_on_exec(const jobq_worker *worker)
 {
-    jobq__process_each_fd(mark_one, &(scan_context){.worker = worker});
+    jobq__process_each_fd(set_close_on_exec, &(scan_context){.worker = worker});
 }
 
-static int list_one(void *user_data, int fd)
+static int append_address(void *user_data, int fd)
 {
     const scan_context *context = user_data;
     connection_info info;
@@ -156,5 +160,5 @@ static int list_one(void *user_data, int fd)
 
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
 {
-    jobq__process_each_fd(list_one, &(scan_context){.worker = worker, .addresses = out});
+    jobq__process_each_fd(append_address, &(scan_context){.worker = worker, .addresses = out});
 }

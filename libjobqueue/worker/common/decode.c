@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decodes the job and event messages that the scheduler encodes for the process that runs handlers.
- * ipc/shm.h defines the format.
+ *
+ * A message is a jobq__job_message (ipc/shm.h) followed by strings without terminators: id, queue,
+ * job name, header, event name, event data and body. The fields that end in _n are their lengths. A
+ * large body is in a separate `overflow` buffer instead.
  */
 #include "worker/common/decode.h"
 
@@ -17,6 +20,8 @@ static jobq_slice next_string(const char **p, size_t n)
     return string;
 }
 
+/* Moves the job's header and body into `copy`, so that they outlive the message. Returns false if
+ * memory runs out. */
 static bool copy_payload(jobq__buf *copy, jobq_job *job)
 {
     const size_t header_n = job->header_bytes.n, body_n = job->body.n;
@@ -24,7 +29,7 @@ static bool copy_payload(jobq__buf *copy, jobq_job *job)
     jobq__buf_reset(copy);
     jobq__buf_add(copy, job->header_bytes.p, header_n);
     jobq__buf_add(copy, job->body.p, body_n);
-    if (copy->failed || !jobq__buf_reserve(copy, 1))
+    if (copy->failed || !jobq__buf_reserve(copy, 1)) /* copy->p must not be NULL, even if empty */
         return false;
     job->header_bytes = jobq__slice(copy->p, header_n);
     job->body = jobq__slice(copy->p + header_n, body_n);
@@ -65,12 +70,14 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     job->priority = message->priority;
     job->policy = message->policy;
 
+    /* A malformed header does not fail the decoding. The job keeps the error code. */
     job->header_error = jobq__header_read(job->header_bytes, &job->arena, &job->header);
     if (job->header.sensitive.p)
-        jobq__job_add_sensitive_values(job);
+        jobq__job_add_sensitive_values(job); /* so that errors and logs mask them */
     return job->header_error != JOBQ_ENOMEM;
 }
 
+/* Returns JOBQ_STEP_EVENT, JOBQ_ENOMEM, or 0 if the event is malformed. */
 int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_job *job,
                        jobq_event *event)
 {
@@ -80,6 +87,7 @@ int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_j
     if (!jobq__decode_job(message, NULL, copy, job))
         return JOBQ_ENOMEM;
     event->job = message->id_n ? job : NULL;
+    /* A `failed` callback runs from an internal queue. Listeners see the original queue instead. */
     event->queue = jobq__failure_hook_source_queue(job->queue);
     return jobq__event_read(event, name, message->event_n, name + message->event_n, message->data_n)
                ? JOBQ_STEP_EVENT

@@ -22,9 +22,12 @@ const char *jobq_event_list(size_t i)
     return i < JOBQ_ARRAY_LENGTH(names) ? names[i] : NULL;
 }
 
-/* Returns the i-th event of a Queue if *of_queue (a bool) is true, or else of a Worker, and NULL
- * after the last. A Queue has one event, the last in the table. */
-static const char *next_name(void *of_queue, size_t i)
+/* Applications listen either on a Queue object or on a Worker object. The last entry of `names` is
+ * the Queue's only event, and the others are the Worker's.
+ *
+ * Returns the i-th event of the object that *of_queue (a bool) selects, or NULL after the last. The
+ * signature is that of a callback for jobq__str_nearest and jobq__str_list. */
+static const char *event_name_at(void *of_queue, size_t i)
 {
     const size_t worker_events = JOBQ_ARRAY_LENGTH(names) - 1;
 
@@ -35,8 +38,8 @@ static const char *next_name(void *of_queue, size_t i)
 
 static bool is_event(const char *name, bool of_queue)
 {
-    for (size_t i = 0; next_name(&of_queue, i); i++)
-        if (strcmp(next_name(&of_queue, i), name) == 0)
+    for (size_t i = 0; event_name_at(&of_queue, i); i++)
+        if (strcmp(event_name_at(&of_queue, i), name) == 0)
             return true;
     return false;
 }
@@ -52,11 +55,11 @@ int jobq_event_check(const char *name, bool of_queue)
     if (is_event(name, !of_queue))
         return jobq__error_invalid(name, "\"%s\" is an event of a %s, not of a %s", name,
                                    of_queue ? "Worker" : "Queue", owner);
-    similar = jobq__str_nearest(name, next_name, &of_queue);
+    similar = jobq__str_nearest(name, event_name_at, &of_queue);
     if (similar)
         return jobq__error_invalid(name, "unknown event \"%.64s\", did you mean \"%s\"?", name,
                                    similar);
-    jobq__str_list(allowed, sizeof(allowed), next_name, &of_queue);
+    jobq__str_list(allowed, sizeof(allowed), event_name_at, &of_queue);
     return jobq__error_invalid(name, "unknown event \"%.64s\"; a %s has %s", name, owner, allowed);
 }
 
@@ -93,6 +96,7 @@ static void add_field(jobq__buf *out, const char *key, const char *text, double 
     jobq__buf_add(out, &number, sizeof(number));
 }
 
+/* Adds a string, truncated and on one line. An empty one is omitted, as it would mean a number. */
 static void add_text(jobq__buf *out, const char *key, jobq_slice value)
 {
     char text[MESSAGE_MAX + 1];
@@ -115,6 +119,8 @@ void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t
     }
 }
 
+/* Encodes the fields of an event about a job's attempt. `disposition` is what the retry policy
+ * decided. A NULL `disposition` or `job_error`, or a negative duration, omits those fields. */
 void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                        const jobq__disposition *disposition, int64_t duration_ms,
                        const jobq__job_error *job_error)
@@ -133,6 +139,7 @@ void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outc
         add_text(out, "class", job_error->class_name);
         add_text(out, "message", job_error->message);
     }
+    /* An error without an exception class, such as a crash or a kill, also reports its trace. */
     if (job_error && !job_error->class_name.p && job_error->trace.p) {
         add_text(out, "location", job_error->where);
         add_field(out, "trace", job_error->trace.p, 0);

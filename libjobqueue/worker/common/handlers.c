@@ -28,17 +28,19 @@ int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_
     return -1;
 }
 
-/* A job from an internal queue is a failure hook, which runs a dead job's `failed` callback. It
- * matches any version, because the dead job may have failed for having an unsupported version. */
+/* Returns the index of a job's handler, or -1. A job from an internal queue is a failure hook,
+ * which runs a dead job's `failed` callback. It matches any version, because the dead job may have
+ * failed for having an unsupported version. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version)
 {
-    int best = jobq__worker_find_handler(worker, name, version);
+    int index = jobq__worker_find_handler(worker, name, version);
 
-    for (size_t i = 0; i < worker->handler_count && best < 0 && jobq__queue_is_internal(queue); i++)
+    for (size_t i = 0; i < worker->handler_count && index < 0 && jobq__queue_is_internal(queue);
+         i++)
         if (has_name(&worker->handlers[i], name))
-            best = (int)i;
-    return best;
+            index = (int)i;
+    return index;
 }
 
 jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq_slice name)
@@ -76,6 +78,7 @@ int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job)
     return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
 }
 
+/* Returns the options of the job's handler, or NULL if it has none. */
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
 {
     const int index = jobq_worker_handler_index(worker, job);
@@ -94,24 +97,28 @@ static bool is_listed(const jobq__names *list, bool (*is_instance)(void *, const
     return false;
 }
 
+/* Whether the options dont_retry and retry_on allow a retry after `exception`. A handler's list
+ * replaces the worker's. `requested` means that the exception itself asks for a retry. */
 bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
                            bool (*is_instance)(void *exception, const char *class_name),
                            void *exception, bool requested)
 {
     const jobq_conf *handler_conf = conf_for(worker, job);
     const jobq_conf *worker_conf = worker->run_conf ? worker->run_conf : worker->conf;
-    const jobq_conf *denies =
+    const jobq_conf *dont_retry_conf =
         handler_conf && jobq__conf_is_set(handler_conf, dont_retry) ? handler_conf : worker_conf;
-    const jobq_conf *allows =
+    const jobq_conf *retry_on_conf =
         handler_conf && jobq__conf_is_set(handler_conf, retry_on) ? handler_conf : worker_conf;
 
-    if (is_listed(&denies->s.dont_retry, is_instance, exception))
+    if (is_listed(&dont_retry_conf->s.dont_retry, is_instance, exception))
         return false;
     /* retry_on lists the exceptions of the handler, not those of its failure hook. */
-    return requested || allows->s.retry_on.count == 0 || jobq__queue_is_internal(job->queue) ||
-           is_listed(&allows->s.retry_on, is_instance, exception);
+    return requested || retry_on_conf->s.retry_on.count == 0 ||
+           jobq__queue_is_internal(job->queue) ||
+           is_listed(&retry_on_conf->s.retry_on, is_instance, exception);
 }
 
+/* Whether the handler wants the maps in its payload decoded as objects. */
 bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
 {
     const jobq_conf *conf = conf_for(worker, job);
@@ -153,6 +160,9 @@ void jobq_worker_expect_resolved_options(jobq_worker *worker)
     worker->expects_resolved_options = true;
 }
 
+/* Saves the options of the handler that the resolver has found for the current job. Returns 0 if
+ * the handler may run, or an error code. Returns 1 if the scheduler sent the job only to learn
+ * these options (policy.unresolved). The caller then hands the job back unstarted. */
 int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                      const jobq_conf *conf)
 {
@@ -167,8 +177,9 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
     worker->job.has_resolved_options = true;
     if (!job->policy.unresolved)
         return 0;
+    /* A child's scheduler is in another process, and reads the options from shared memory. */
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__policy_init(&jobq__slot_at(&worker->shared, worker->slot)->resolved_policy,
                           worker->run_conf, conf, NULL, 0);
-    return 1; /* the job was delivered only to learn these options (scheduler/resolve.h) */
+    return 1;
 }

@@ -13,8 +13,9 @@
 
 enum { RETRY_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
-/* Releases the hook without using one of its tries, up to MAX_POSTPONEMENTS times. */
-static int postpone(jobq_job *job)
+/* Ends the hook job with the last error, because its dead job could not be loaded. The first
+ * MAX_POSTPONEMENTS times, it is released without using a try. After that, the attempt fails. */
+static void retry_later(jobq_job *job)
 {
     const char *message = jobq_error_message(jobq_error_last());
     const bool may_postpone = job->counters.releases < MAX_POSTPONEMENTS;
@@ -24,12 +25,11 @@ static int postpone(jobq_job *job)
         jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, RETRY_MS);
     else
         jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1);
-    return 0;
 }
 
-/* A child disconnects afterwards, so that it occupies no server connection. A connection that the
- * application opened stays open. */
-static int load(jobq_worker *worker)
+/* Reads the dead job into worker->dead. Returns 0 or an error code. A child process that had to
+ * connect for this disconnects again, so that it occupies no server connection. */
+static int load_from_store(jobq_worker *worker)
 {
     const jobq_job *job = &worker->job;
     const jobq_record hook = {.id = jobq__slice_text(job->id),
@@ -39,11 +39,11 @@ static int load(jobq_worker *worker)
                               .version = job->version,
                               .enqueued_at_ms = job->enqueued_at_ms};
     jobq__store *store = worker->queue->store;
-    const bool keep = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
+    const bool stays_connected = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
     const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);
     struct jobq_error error;
 
-    if (keep)
+    if (stays_connected)
         return rc;
     jobq__error_save(&error);
     jobq__store_disconnect(store);
@@ -52,6 +52,8 @@ static int load(jobq_worker *worker)
     return rc;
 }
 
+/* Returns JOBQ_STEP_HOOK if the hook can run, and 0 if it cannot. In a pool, the dead job usually
+ * arrives with the hook job, as `packed_n` encoded bytes after its body. */
 int jobq__hook_open(jobq_worker *worker, size_t packed_n)
 {
     const jobq_slice body = worker->job.body;
@@ -60,7 +62,11 @@ int jobq__hook_open(jobq_worker *worker, size_t packed_n)
         worker->dead = jobq__info_unpack(jobq__slice((const char *)body.p + body.n, packed_n));
     if (worker->dead)
         return JOBQ_STEP_HOOK;
-    return load(worker) < 0 ? postpone(&worker->job) : JOBQ_STEP_HOOK;
+    if (load_from_store(worker) < 0) {
+        retry_later(&worker->job);
+        return 0;
+    }
+    return JOBQ_STEP_HOOK;
 }
 
 void jobq__hook_close(jobq_worker *worker)

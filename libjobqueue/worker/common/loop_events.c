@@ -13,6 +13,9 @@
  * emits the event again after 0.5 s, 1 s and then every 2 s. The failure also begins an application
  * outage (`app_outage` in shared memory), in which the whole worker reports that it is not ready.
  * The outage ends when the listeners succeed in any process.
+ *
+ * To emit an event is to fill `event` and return JOBQ_STEP_EVENT, which makes the binding call the
+ * listeners. The same functions return 0 if no event is due.
  */
 #include "worker/common/loop_events.h"
 
@@ -22,7 +25,8 @@
 #include "util/str.h"
 #include "worker/common/event.h"
 
-enum { SLEEP_MIN_MS = 10, BACKOFF_FIRST_MS = 500, BACKOFF_MAX_MS = 2000, FINITE_MAX_FAILURES = 4 };
+enum { SLEEP_MIN_MS = 10, BACKOFF_FIRST_MS = 500, BACKOFF_MAX_MS = 2000 };
+enum { FINITE_MAX_FAILURES = 4 }; /* after which a worker with `once` or the like gives up */
 
 void jobq__loop_listen(jobq_worker *worker, const char *event)
 {
@@ -40,7 +44,7 @@ static int emit_event(jobq_event *event, const char *name, jobq_event **event_ou
     return JOBQ_STEP_EVENT;
 }
 
-static int64_t sleep_ms(const jobq_worker *worker)
+static int64_t poll_interval_ms(const jobq_worker *worker)
 {
     const int64_t ms = worker->run_conf->s.sleep_ms;
 
@@ -54,8 +58,8 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
 
     worker->loop.looping_emitted = true;
     worker->loop.vetoed = worker->loop.failed = worker->loop.in_job = false;
-    worker->loop.checked_ms = now_ms;
-    worker->loop.next_event_ms = now_ms + sleep_ms(worker);
+    worker->loop.listeners_ran_ms = now_ms;
+    worker->loop.next_event_ms = now_ms + poll_interval_ms(worker);
     emit_event(event, "looping", event_out);
     if (block && atomic_load(&block->app_outage.since_ms)) {
         event->data[0].key = "outage";
@@ -97,6 +101,7 @@ void jobq__loop_job_started(jobq_worker *worker)
     worker->loop.in_job = true;
 }
 
+/* Shortens wait_ms so that the wait ends when the next event is due. */
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms)
 {
     const int64_t left_ms = worker->loop.next_event_ms - now_ms;
@@ -106,6 +111,7 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
     return jobq__min(wait_ms, jobq__max(left_ms, 0));
 }
 
+/* A veto counts only in response to a `looping` event. The veto that a failure implies stays. */
 void jobq_worker_veto(jobq_worker *worker)
 {
     worker->loop.vetoed = worker->loop.looping_emitted || worker->loop.failed;
@@ -113,6 +119,7 @@ void jobq_worker_veto(jobq_worker *worker)
 
 /* ---- failures -------------------------------------------------------------------------------- */
 
+/* Whether the worker is meant to end by itself. */
 bool jobq__loop_is_finite(const jobq_worker *worker)
 {
     const jobq__settings *settings = &worker->run_conf->s;
@@ -120,6 +127,7 @@ bool jobq__loop_is_finite(const jobq_worker *worker)
     return settings->once || settings->stop_when_empty || settings->stop_when_empty_for_ms;
 }
 
+/* Returns false if some process has begun an outage already. */
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -138,6 +146,8 @@ static int64_t backoff_ms(int64_t earlier_failures)
     return earlier_failures < 2 ? BACKOFF_FIRST_MS << earlier_failures : BACKOFF_MAX_MS;
 }
 
+/* Keeps this process from starting jobs until a backoff has passed. Returns true if this failure
+ * has begun an outage. */
 bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -160,9 +170,10 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
     if (loop->failures > 1)
         return false;
 
-    /* The outage lasts for at least this backoff, because listeners in other processes may still
-     * succeed with cached data. If the failure happened inside a job, successful listeners do not
-     * show a recovery, so the next job is also given time to fail. */
+    /* Set the earliest time at which a successful listener may end the outage. That is after this
+     * backoff, because listeners in other processes may still succeed with cached data. If it was a
+     * job that reported the failure, the listeners may not notice the problem at all. The outage
+     * then lasts longer, so that the next job can report it again. */
     atomic_store(&block->app_outage.min_end_ms,
                  loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0));
     return jobq__loop_begin_outage(worker, cause);
@@ -176,6 +187,9 @@ int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **
     return emit_event(event, "child.started", event_out);
 }
 
+/* Called each time the binding asks for the next job or event. The binding reports only failures,
+ * so any listeners that ran in between have succeeded unless `failed` is set. A success resets the
+ * backoff and may end the outage. */
 void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -187,17 +201,17 @@ void jobq__loop_end_step(jobq_worker *worker)
     /* Without a `looping` listener, a successful startup is the only sign of recovery that will
      * come. It therefore counts as later than any min_end_ms. */
     if (!loop->started && !loop->wants_looping)
-        loop->checked_ms = INT64_MAX;
+        loop->listeners_ran_ms = INT64_MAX;
     loop->started = true;
-    if (!loop->checked_ms)
+    if (!loop->listeners_ran_ms)
         return; /* no `looping` listener has run since the last call */
 
     if (atomic_load(&block->app_outage.since_ms) &&
-        loop->checked_ms >= atomic_load(&block->app_outage.min_end_ms)) {
+        loop->listeners_ran_ms >= atomic_load(&block->app_outage.min_end_ms)) {
         atomic_store(&block->app_outage.since_ms, 0);
         if (worker->child)
             jobq__wake_dispatcher(&worker->shared);
     }
     loop->has_succeeded = true;
-    loop->failures = loop->checked_ms = 0;
+    loop->failures = loop->listeners_ran_ms = 0;
 }

@@ -22,7 +22,8 @@ typedef struct {
     bool failed;           /* backing off until next_event_ms; implies `vetoed` */
     bool has_succeeded;    /* the `looping` listeners have succeeded at least once */
     int64_t failures;      /* consecutive failures of listeners */
-    int64_t checked_ms;    /* when `looping` was emitted, or 0 once its result is recorded */
+    /* When `looping` was last emitted. jobq__loop_end_step resets it to 0 after a success. */
+    int64_t listeners_ran_ms;
 } jobq__loop;
 
 static inline bool jobq__loop_start_failed(const jobq__loop *loop)
@@ -30,20 +31,26 @@ static inline bool jobq__loop_start_failed(const jobq__loop *loop)
     return loop->failed && !loop->started;
 }
 
+/* Notes that the application listens to `event`. Other events than these two are ignored. */
 void jobq__loop_listen(jobq_worker *worker, const char *event);
+/* Emits `looping`, unless it has already been emitted for the next job. */
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out);
+/* Emits `looping` if the polling interval or the backoff has passed. */
 int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out);
+/* Emits `idle`, at most once between two jobs. */
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
 void jobq__loop_job_started(jobq_worker *worker); /* call when a job starts */
 /* Limits wait_ms to the time until the next `looping` event. */
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms);
-/* Records the result of the listeners that ran since the previous step. */
+/* Call when the binding asks for the next job or event. If listeners have run without failing since
+ * the last call, this resets the backoff and may end the outage. */
 void jobq__loop_end_step(jobq_worker *worker);
 /* Emits `child.started` again, once the backoff after its failure is over. */
 int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
-/* Makes the worker not ready. Returns false if an outage has begun already. */
+/* Begins an outage: a period in which the application cannot run jobs, and the worker reports that
+ * it is not ready. Returns false if one has begun already. */
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause);
 /* Whether the worker is meant to end by itself, and so must not wait for an outage to end. */
 bool jobq__loop_is_finite(const jobq_worker *worker);

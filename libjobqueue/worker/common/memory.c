@@ -26,9 +26,9 @@ static int64_t pages_to_kb(int64_t pages)
     return pages * (sysconf(_SC_PAGESIZE) / 1024);
 }
 
-/* The peak resident size is an upper bound for private memory. It omits hugetlbfs pages, so the
- * caller still measures now and then. macOS reports it in bytes, so this shortcut does not apply
- * there. */
+/* Whether the peak resident size, an upper bound for private memory, is below half of the limit.
+ * That size omits hugetlbfs pages, so the caller still measures now and then. macOS reports it in
+ * bytes instead of KB, so the result there is in practice false, which only costs time. */
 static bool is_far_below_limit(const struct rusage *usage, int64_t limit_kb)
 {
     return usage->ru_maxrss > 0 && usage->ru_maxrss < limit_kb / 2;
@@ -63,6 +63,7 @@ void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
     gauge->initial_kb = jobq__os_private_kb();
 }
 
+/* Returns the growth in KB since jobq__memory_start, as of the latest measurement. */
 int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
 {
     const int64_t now_us = jobq__clock_mono_us();

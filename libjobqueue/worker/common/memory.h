@@ -7,11 +7,11 @@
 
 #include <stdint.h>
 
-/* The last measurement and the resident size and page faults at that time. */
+/* A check is a call of jobq__memory_check. Only some checks make a measurement, which is slow. */
 typedef struct {
     int64_t initial_kb; /* the private memory of the loaded application */
-    int64_t measured_us, growth_kb, resident_kb, page_faults;
-    int64_t checked_us, checked_faults; /* at the last check, which may not have measured */
+    int64_t measured_us, growth_kb, resident_kb, page_faults; /* at the last measurement */
+    int64_t checked_us, checked_faults; /* at the last check; 0 before the first */
 } jobq__memory_gauge;
 
 /* Call once the application has loaded. Does nothing if `limit_kb` is 0, or on a repeated call. The

@@ -18,7 +18,7 @@
 #include "worker/common/worker_state.h"
 
 /* Makes the path absolute, because a handler in this process may change the working directory. */
-static char *absolute(const char *path)
+static char *absolute_path(const char *path)
 {
     char directory[PATH_MAX], full[2 * PATH_MAX];
 
@@ -40,7 +40,7 @@ static int create_file(const char *path)
 
 /* Checks that the file can be created, under a temporary name so that no probe sees it early. Also
  * removes a stale file left by a killed worker. */
-static int check_file(const char *path)
+static int prepare_file(const char *path)
 {
     char temporary[PATH_MAX + 32];
 
@@ -60,10 +60,10 @@ int jobq__ready_begin(jobq_worker *worker)
     worker->ready_file = NULL;
     if (!path)
         return 0;
-    worker->ready_file = absolute(path);
+    worker->ready_file = absolute_path(path);
     if (!worker->ready_file)
         return jobq__error_nomem();
-    if (check_file(worker->ready_file) < 0)
+    if (prepare_file(worker->ready_file) < 0)
         return jobq__error_invalid(
             "ready_file", "cannot create %s \"%s\": %s",
             jobq__conf_format_name(worker->run_conf, "ready_file", option, sizeof(option)), path,
@@ -71,6 +71,7 @@ int jobq__ready_begin(jobq_worker *worker)
     return 0;
 }
 
+/* Updates the flag and the file. Returns whether the flag has changed. */
 bool jobq__ready_set(jobq_worker *worker, bool ready)
 {
     if (atomic_exchange(&worker->shared.control_block->ready, ready) == (uint32_t)ready)

@@ -18,7 +18,8 @@ size_t jobq__worker_schedule_count(const jobq_worker *worker)
     return worker->schedules.n / sizeof(jobq__schedule);
 }
 
-/* Adds a copy of the schedule, whose strings are borrowed. */
+/* Appends a deep copy of the schedule. Encoding it into the worker's arena and decoding it from
+ * there makes all of its strings point into that arena. */
 static int add_copy(jobq_worker *worker, jobq__schedule schedule)
 {
     jobq__buf encoded = {0};
@@ -54,7 +55,8 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
             return jobq__error_set(JOBQ_EINVAL, "a schedule for \"%.*s\" is already declared",
                                    (int)name.n, (const char *)name.p);
     schedule.is_declared = true;
-    /* The command line may yet select another connection, which has another default queue. */
+    /* Without an explicit queue, leave it unset for resolve_schedule. The command line may yet
+     * select another connection, which has another default queue. */
     if (!message->options->s.queue)
         schedule.job.queue = jobq__slice(NULL, 0);
     return add_copy(worker, schedule);
@@ -82,6 +84,8 @@ int jobq__worker_store_schedule(const jobq_worker *worker, size_t i)
     return jobq__schedule_store(worker->queue->store, &schedule);
 }
 
+/* Like jobq__worker_store_schedule, but keeps a different stored definition if a live worker
+ * declares it. Workers of two releases therefore do not keep overwriting each other. */
 int jobq__worker_restore_schedule(const jobq_worker *worker, size_t i)
 {
     const jobq__schedule schedule = resolve_schedule(worker, i);
@@ -99,6 +103,8 @@ int jobq_worker_store_schedules(jobq_worker *worker)
     return rc < 0 ? rc : 0;
 }
 
+/* Appends "NAME@HASH\n" per schedule. A declared schedule fires only while a live worker lists
+ * it. */
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < jobq__worker_schedule_count(worker); i++) {

@@ -11,11 +11,11 @@ size_t jobq__worker_schedule_count(const jobq_worker *worker);
 /* Creates or updates the i-th schedule in the store. Returns a jobq_schedule_change or an error
  * code. */
 int jobq__worker_store_schedule(const jobq_worker *worker, size_t i);
-/* Likewise, unless a live worker declares the stored definition. */
+/* Likewise, but keeps a different stored definition if a live worker declares that one. */
 int jobq__worker_restore_schedule(const jobq_worker *worker, size_t i);
 jobq_slice jobq__worker_schedule_name(const jobq_worker *worker, size_t i);
-/* Appends "NAME@HASH\n" per schedule, for the worker's record. The coordinator runs a
- * declared schedule only while a live worker has this line. */
+/* Appends "NAME@HASH\n" per schedule, for the worker's registration in the store. A declared
+ * schedule fires only while a live worker has this line. */
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out);
 
 #endif

@@ -58,11 +58,13 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
     notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
 }
 
+/* Sends the notifications that are due. Returns the time of the next keep-alive, or INT64_MAX. */
 int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms)
 {
     if (!notifier->socket)
         return INT64_MAX;
-    if (!notifier->ready && state.registered) { /* a paused worker has started too */
+    /* The startup is complete once the worker has registered in the store, even if it is paused. */
+    if (!notifier->ready && state.registered) {
         notifier->ready = true;
         send_state(notifier, "READY=1");
     }

@@ -23,7 +23,7 @@ typedef struct {
 void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms);
 /* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
 int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms);
-/* The same, with the state from a control block. */
+/* The same, with the state from the worker's shared memory. */
 int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms);
 

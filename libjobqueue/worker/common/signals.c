@@ -25,8 +25,9 @@
 #include "util/error.h"
 #include "util/fd.h"
 
-enum { INLINE = 1, POOL = 2 };
+enum { INLINE = 1, POOL = 2 }; /* an inline worker, or the master of a pool */
 
+/* The signals that a worker takes over, and the modes in which it does. */
 static const struct {
     int signal_number, modes;
     bool keep_ignored; /* preserve an inherited SIG_IGN, as set by nohup */
@@ -39,20 +40,22 @@ static const struct {
 };
 enum { WATCHED = JOBQ_ARRAY_LENGTH(watched) };
 
+/* What jobq__signals_install has set up, and the previous state that it replaced. */
 static struct {
-    int mode; /* 0 = nothing installed */
+    int mode; /* INLINE or POOL; 0 without a worker, and in the processes that the master forks */
     int pipe[2];
-    pid_t owner;
+    pid_t owner; /* a signal handler that sees another pid is in a process forked by a job */
     struct sigaction old[WATCHED], old_sigurg; /* SIGURG interrupts a running job */
-    bool has_sigurg;
+    bool has_sigurg; /* an inline worker has installed its SIGURG handler */
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
 
 static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
 enum { TIMERS = JOBQ_ARRAY_LENGTH(timers) };
 
-/* The signals for faults and the real-time signals are missing, because a runtime that a job loads,
- * such as a JVM, installs handlers for them once and depends on them. */
+/* The signals whose handlers are restored between jobs. Faults and real-time signals are left out,
+ * because a runtime that a job loads, such as a JVM, installs handlers for them once and depends on
+ * them. */
 static const int restored[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,   SIGPIPE, SIGALRM,
                                SIGTERM, SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN,   SIGTTOU, SIGURG,
                                SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
@@ -68,6 +71,7 @@ static struct {
 /* Set while a wakeup byte is in the pipe, so that repeated wakeups cannot fill it. */
 static atomic_bool wakeup_pending;
 
+/* The language binding's callback that makes the running job check for a timeout or a stop. */
 static void (*interrupt_hook)(void *user_data);
 static void *interrupt_user_data;
 
@@ -95,8 +99,9 @@ static void queue_signal(int signal_number)
     else
         n = write(installed.pipe[1], &byte, 1);
     (void)n; /* the signal is dropped if the pipe is full */
+    /* An inline worker's loop does not run during a job, but the signal may have to stop that
+     * job. */
     if (interrupt_hook && installed.mode == INLINE)
-        /* a hard stop must interrupt the running job */
         interrupt_hook(interrupt_user_data);
     errno = saved;
 }
@@ -133,6 +138,11 @@ static bool is_handled_in_mode(size_t i)
     return watched[i].modes & installed.mode;
 }
 
+static bool stays_ignored(size_t i)
+{
+    return watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN;
+}
+
 int jobq__signals_install(bool pool)
 {
     sigset_t unblock;
@@ -152,7 +162,7 @@ int jobq__signals_install(bool pool)
         set_handler(watched[i].signal_number,
                     watched[i].signal_number == SIGPIPE ? SIG_IGN : queue_signal, SA_RESTART,
                     &installed.old[i]);
-        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (stays_ignored(i))
             sigaction(watched[i].signal_number, &installed.old[i], NULL);
         sigaddset(&unblock, watched[i].signal_number);
     }
@@ -194,13 +204,15 @@ void jobq__signals_restore(void)
     close_pipe();
 }
 
-/* Sets the signal handlers of a forked process. The caller unblocks the signals afterwards. */
+/* Replaces the master's signal handlers in a process that it has forked. `handler` is ignore_signal
+ * in a child, and SIG_IGN in the dispatcher (the process that fetches jobs). SIGCHLD, and in a
+ * child SIGPIPE, get the application's actions back. The caller unblocks the signals afterwards. */
 static void reset_after_fork(void (*handler)(int))
 {
     for (size_t i = 0; i < WATCHED; i++) {
         if (!is_handled_in_mode(i))
             continue;
-        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (stays_ignored(i))
             continue;
         if (watched[i].signal_number == SIGCHLD)
             sigaction(SIGCHLD, &installed.old[i], NULL);
@@ -228,6 +240,8 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 
+/* Installs `handler` for crashes, and for the signal by which the master asks for a stack trace
+ * before it kills a child. */
 void jobq__signals_handle_fatal(void (*handler)(int))
 {
     static const int signals[] = {JOBQ__TRACE_SIGNAL, SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
@@ -244,13 +258,15 @@ void jobq__signals_handle_fatal(void (*handler)(int))
             sigaction(signals[i], &action, NULL);
 }
 
-/* A child.started listener may have replaced the worker's handlers or blocked their signals. */
+/* Installs and unblocks the worker's handlers again before the baseline is saved, because the
+ * application's `child.started` listener may have changed them. */
 static void reinstall_own_handlers(void)
 {
+    const bool is_child = installed.mode == 0;
     sigset_t unblock;
 
     sigemptyset(&unblock);
-    if (installed.mode == 0 || installed.has_sigurg) {
+    if (is_child || installed.has_sigurg) {
         set_handler(SIGURG, on_interrupt, 0, NULL);
         sigaddset(&unblock, SIGURG);
     }
@@ -258,7 +274,7 @@ static void reinstall_own_handlers(void)
         if (installed.mode != INLINE || !is_handled_in_mode(i) ||
             watched[i].signal_number == SIGPIPE)
             continue;
-        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (stays_ignored(i))
             continue;
         set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
         sigaddset(&unblock, watched[i].signal_number);
@@ -289,8 +305,9 @@ static bool is_own_signal(int signal_number)
     return false;
 }
 
-/* A signal that a job has blocked and left pending is discarded, because it could kill the process.
- * Only an inline worker's own signals are delivered. */
+/* Restores the baseline's signal mask. A signal that a job has blocked and left pending could kill
+ * the process once it is unblocked, so it is discarded first, by ignoring it for a moment. Only the
+ * signals that an inline worker handles itself stay pending. */
 static void restore_mask(void)
 {
     sigset_t pending;
@@ -308,6 +325,7 @@ static void restore_mask(void)
     pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
 }
 
+/* The first call saves the baseline. Later calls return the timers and the mask to it. */
 void jobq__signals_reset_timers_and_mask(void)
 {
     static const struct itimerval stopped;
@@ -326,7 +344,6 @@ void jobq__signals_reset_timers_and_mask(void)
         restore_mask();
 }
 
-/* An event loop such as libuv installs a SIGCHLD handler once, for its first subprocess. */
 static bool has_sigchld_handler(void)
 {
     struct sigaction current;
@@ -335,6 +352,8 @@ static bool has_sigchld_handler(void)
            current.sa_handler != SIG_IGN;
 }
 
+/* Restores the baseline's handlers. Unless `all` is set, a SIGCHLD handler stays, because an event
+ * loop such as libuv installs it only once, for its first subprocess. */
 void jobq__signals_reset_handlers(bool all)
 {
     for (size_t i = 0; baseline.saved && i < RESTORED; i++)
@@ -366,6 +385,8 @@ int jobq__signals_fd(void)
     return installed.pipe[0];
 }
 
+/* Returns the next signal from the pipe, or 0. Skips the zero bytes that jobq__signals_wake
+ * writes. */
 int jobq__signals_next(void)
 {
     char byte;

@@ -2,6 +2,10 @@
  *
  * Signal handling for every process of a worker: the master (supervisor), the dispatcher (fetches
  * jobs), the children (run handlers) and an inline worker (does all of this in one process).
+ *
+ * The master and an inline worker queue signals in a pipe, and read them with jobq__signals_next.
+ * The baseline is the state of the handlers, timers and mask before the first job. It is restored
+ * between jobs.
  */
 #ifndef JOBQ_WORKER_COMMON_SIGNALS_H
 #define JOBQ_WORKER_COMMON_SIGNALS_H
@@ -9,10 +13,13 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* Makes a child record its trace and kill itself. Unlike SIGABRT, applications do not handle it. */
+/* Makes a child save its stack trace and kill itself. SIGSYS is used because applications do not
+ * handle it, whereas some handle SIGABRT. */
 enum { JOBQ__TRACE_SIGNAL = SIGSYS };
 
-int jobq__signals_install(bool pool); /* remembers the old handlers */
+/* Installs the handlers of a master (`pool`) or of an inline worker, until jobq__signals_restore.
+ * Returns 0 or an error code. */
+int jobq__signals_install(bool pool);
 void jobq__signals_restore(void);
 /* In a child: installs no-op handlers, and calls `interrupt` on SIGURG. */
 void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes the worker's command line again, as a new worker or as a child (preload=false).
+ * Executes the worker's command line again, for two purposes:
  *
- * Such a child maps the pool's shared memory (ipc/shm.h) from an inherited memory file. That file
- * contains a one-page header, the control block with one slot per child, the buffers for large
- * bodies, and those for large results.
+ * - A supervisor starts a whole new worker (jobq__spawn_worker).
+ * - With preload=false, each child of a pool loads the application itself. exec discards the pool's
+ *   shared memory (ipc/shm.h), so the master process first moves that memory into a file
+ *   (jobq__spawn_prepare). A forked child executes the command (jobq__spawn_exec), and the new
+ *   program maps the inherited file (jobq__spawn_attach).
+ *
+ * The file contains a one-page header, the control block (the pool's common state), one slot (state
+ * and ring buffers) per child, the buffers for large job bodies, and those for large results.
  */
 #include "worker/common/spawn.h"
 
@@ -27,7 +32,8 @@
 
 enum { EXIT_CANNOT_EXECUTE = 127 }; /* as in a shell */
 
-/* A service manager or sudo may start a worker in a directory that its user cannot enter. */
+/* Changes to the directory. Already being in it also counts as success, because a service manager
+ * or sudo may start a worker in a directory that its user is not allowed to enter. */
 static bool enter_directory(const char *directory)
 {
     char current[PATH_MAX];
@@ -38,6 +44,8 @@ static bool enter_directory(const char *directory)
 
 /* ---- a new worker ---------------------------------------------------------------------------- */
 
+/* Closes all descriptors except the standard streams, the two given ones, and those that this
+ * process was started with. The latter are tracked only below JOBQ__LAUNCH_FD_LIMIT. */
 static void close_other_fds(int keep, int keep_too)
 {
     int last = keep > keep_too ? keep : keep_too;
@@ -74,7 +82,7 @@ static _Noreturn void execute(const launch_params *launch)
     leave_terminal();
     close_other_fds(launch->fd, launch->errors[1]);
     fcntl(launch->fd, F_SETFD, 0);
-    if (JOBQ__LINUX) /* the fallback would not survive exec */
+    if (JOBQ__LINUX) /* elsewhere this uses a thread, which would not survive exec */
         jobq__os_kill_on_parent_exit();
     jobq__signals_reset_for_exec();
     environ = launch->environment;
@@ -86,6 +94,7 @@ static _Noreturn void execute(const launch_params *launch)
     _exit(EXIT_CANNOT_EXECUTE);
 }
 
+/* Returns the pid once the exec has succeeded, or -1 with errno set. */
 static pid_t fork_and_execute(launch_params *launch)
 {
     sigset_t all, before;
@@ -136,11 +145,11 @@ pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
 /* The value of this environment variable is the following numbers, separated by spaces. The pid
  * distinguishes the child from programs that the application starts while it loads, which inherit
  * the variable. */
-static const char variable[] = "JOBQUEUE_CHILD";
+static const char child_variable[] = "JOBQUEUE_CHILD";
 enum { FIELD_PID, FIELD_MEMORY_FD, FIELD_SLOT, FIELD_WAKE_READ_FD, FIELD_WAKE_WRITE_FD, FIELDS };
 
 typedef struct {
-    int version; /* first in every version: the library may be upgraded while the master runs */
+    int version; /* must stay first, so that a child with an upgraded library can read it */
     pid_t master_pid;
     uint32_t slot_count;
     jobq__shared shared; /* only its sizes and descriptors are valid after exec */
@@ -156,7 +165,8 @@ static void *map_next(int fd, off_t *offset, void *address, size_t size)
     return mapped == MAP_FAILED ? NULL : mapped;
 }
 
-/* Returns the size that the file must have, or -1. */
+/* Maps the parts of the file after the header and points `shared` at them. A pointer that is
+ * already set keeps its address. Returns the size that the file must have, or -1. */
 static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
 {
     off_t offset = sysconf(_SC_PAGESIZE);
@@ -234,6 +244,7 @@ int jobq__spawn_prepare(const jobq_worker *worker)
     return JOBQ_EIO;
 }
 
+/* Sets FD_CLOEXEC, or clears it with 0, on the wakeup pipes that the slot's child uses. */
 static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
 {
     fcntl(shared->master_wakeup[1], F_SETFD, flags);
@@ -253,20 +264,21 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
              wake ? wake[0] : -1, wake ? wake[1] : -1);
     fcntl(memory_fd, F_SETFD, 0);
     set_pipe_flags(shared, slot, 0);
-    errno = ENOENT;
-    if (arguments && setenv(variable, value, 1) == 0 && enter_directory(jobq__launch_directory()))
+    errno = ENOENT; /* reported if the command line is not known */
+    if (arguments && setenv(child_variable, value, 1) == 0 &&
+        enter_directory(jobq__launch_directory()))
         execv(jobq__launch_executable(path, sizeof(path)), arguments);
     jobq__free(arguments);
 }
 
 /* ---- after exec ------------------------------------------------------------------------------ */
 
-static pid_t attached_pid;
+static pid_t attached_pid; /* identifies the child after it has removed the variable */
 
 /* Returns false if the variable is not set for this process. */
 static bool read_variable(int fields[FIELDS])
 {
-    char *value = getenv(variable);
+    char *value = getenv(child_variable);
 
     for (int i = 0; i < FIELDS; i++)
         fields[i] = value ? (int)strtol(value, &value, 10) : -1;
@@ -280,6 +292,8 @@ bool jobq_worker_is_spawned(void)
     return attached_pid == getpid() || read_variable(fields);
 }
 
+/* Makes `shared`, a copy of the master's struct, list only the wakeup pipes that this child has
+ * inherited. The others become -1. */
 static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
 {
     const uint32_t slot = (uint32_t)fields[FIELD_SLOT];
@@ -314,6 +328,7 @@ int jobq__spawn_attach(jobq_worker *worker)
                                "the child cannot join its worker, which runs another version of "
                                "libjobqueue: restart the worker");
 
+    /* These are the master's addresses. With NULL, map_file lets the kernel choose new ones. */
     shared->control_block = NULL;
     shared->body_buffers = shared->result_buffers = NULL;
     shared->deliveries = NULL;
@@ -325,7 +340,7 @@ int jobq__spawn_attach(jobq_worker *worker)
         return rc;
 
     close(fields[FIELD_MEMORY_FD]);
-    unsetenv(variable);
+    unsetenv(child_variable);
     attached_pid = getpid();
     worker->shared = *shared;
     worker->master_pid = header.master_pid;

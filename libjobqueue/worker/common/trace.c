@@ -30,8 +30,9 @@ const jobq_trace *jobq_worker_record_trace(jobq_worker *worker)
     return jobq__trace_of(worker);
 }
 
-/* All signals are blocked here, so a fault in the hook ends the process. After a crash, the signal
- * has its default action again, and takes it when this function returns. */
+/* The signal handler: saves the trace and ends the process. All signals are blocked here, so a
+ * fault in the callback also ends it. The handler is installed for one use, so the signal that it
+ * raises again takes its default action when this function returns. */
 static void record_and_die(int signal_number)
 {
     const jobq__slot *slot = jobq__slot_at(&traced_worker->shared, traced_worker->slot);

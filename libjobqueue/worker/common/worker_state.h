@@ -5,6 +5,9 @@
  * A worker is either a pool (a supervising master, a dispatcher that fetches jobs, and children
  * that run handlers) or inline (a single process). The resolver is the application's callback that
  * supplies handlers for unregistered job names.
+ *
+ * A failure hook is a handler's `failed` callback, which runs after its job has failed for good.
+ * The binding is the PHP or Python extension that calls this library.
  */
 #ifndef JOBQ_WORKER_COMMON_WORKER_STATE_H
 #define JOBQ_WORKER_COMMON_WORKER_STATE_H
@@ -23,7 +26,7 @@ typedef struct {
     size_t name_n;
     int32_t version;
     jobq_conf *conf; /* handler options */
-    char *queue;     /* see jobq_worker_set_handler_queue; may be NULL */
+    char *queue;     /* where its jobs are pushed, for a note in the log; may be NULL */
 } jobq__handler;
 
 /* A log destination that was set through the API. With NONE, the `output` option applies. */
@@ -37,25 +40,26 @@ typedef struct {
 } jobq__sink;
 
 struct jobq_worker {
-    jobq_queue *queue;
+    jobq_queue *queue;   /* the handle of the store connection; borrowed */
     jobq_conf *conf;     /* constructor's options */
     jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
     jobq__handler *handlers;
     size_t handler_count;
     jobq__buf schedules; /* an array that common/schedules.c manages */
     jobq__arena schedule_strings;
-    bool expects_resolved_options; /* set by jobq_worker_expect_resolved_options */
+    bool expects_resolved_options; /* the resolver's handlers have options of their own */
     jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
-    bool has_resolver, runs_hooks; /* runs_hooks: the binding handles JOBQ_STEP_HOOK */
-    uint32_t listened_events;      /* bit i: jobq_event_list(i) has a listener */
-    bool abandoned_connection;     /* see jobq_worker_abandon_connection */
-    bool interrupted;              /* see jobq_worker_is_interrupted */
-    jobq__loop loop;
-    jobq_info *dead; /* the dead job whose failure hook is running */
-    jobq_worker_hooks hooks;
+    bool has_resolver;
+    bool runs_hooks;           /* the binding can run failure hooks */
+    uint32_t listened_events;  /* bit i: jobq_event_list(i) has a listener */
+    bool abandoned_connection; /* a database connection of the application is unusable */
+    bool interrupted;          /* a job was interrupted, so this process must run no other */
+    jobq__loop loop;           /* state of the `looping` and `idle` events */
+    jobq_info *dead;           /* the dead job whose failure hook is running */
+    jobq_worker_hooks hooks;   /* the binding's callbacks for forks, signals and waits */
     jobq__sink sink;
     bool sink_overridden; /* run() was given an `output` option */
-    char **queues;        /* being served */
+    char **queues;        /* the names of the queues being served */
     size_t queue_count;
     bool queues_given;   /* otherwise it serves the default queue */
     jobq__shared shared; /* shared memory; inline mode uses only its control block */
@@ -63,7 +67,7 @@ struct jobq_worker {
     uint32_t slot;       /* child: the index of its area in the shared memory */
     jobq_job job;        /* child and inline: the current job */
     int64_t started_mono_ms;
-    jobq_restart_mark restart_mark;    /* at creation */
+    jobq_restart_mark restart_mark;    /* identifies the restart requests that predate the worker */
     int64_t fork_generation;           /* jobq__fork_generation() in the owning process */
     pid_t master_pid;                  /* pool mode only */
     struct jobq__inline *inline_state; /* set while an inline worker runs */

@@ -8,7 +8,7 @@
  * memory, where the master process reads it and forks the missing children.
  *
  * A child that is due for recycling gets its replacement in advance. One of the two is on standby,
- * where it receives no jobs. A blocked job is one that waits until its limits allow it to run.
+ * where it receives no jobs.
  */
 #include "worker/dispatcher/autoscale.h"
 
@@ -39,19 +39,22 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
     jobq__event_queue_add(scheduler, "worker.scaled", jobq__slice(NULL, 0), data, 2);
     atomic_store(&scheduler->control_block->processes, (uint32_t)size);
     jobq__wake_master(&scheduler->worker->shared);
-    scheduler->input.deadlines.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
+    /* Renew the worker's lease now, because that also reports the new size to the store. */
+    scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
 }
 
 /* ---- growing --------------------------------------------------------------------------------- */
 
-/* A child that is still starting is not busy, so a slow start does not cause further growth. */
+/* Whether the pool has all of its children and none is idle. One that is still starting does not
+ * count, so a slow start causes no further growth. One that is stuck (it is not starting its next
+ * job) does count. */
 static bool are_all_busy(const jobq__scheduler *scheduler)
 {
-    int64_t working = 0;
+    int64_t started = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        working += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
-    return scheduler->input.fetch.idle_children == 0 && working >= pool_size(scheduler);
+        started += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
+    return scheduler->input.fetch.idle_children == 0 && started >= pool_size(scheduler);
 }
 
 static bool has_prefetched_jobs(const jobq__scheduler *scheduler)
@@ -74,6 +77,8 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
                              .out = &scheduler->scratch};
     int rc;
 
+    /* A job with a rate or concurrency limit waits in the state "blocked". It is runnable if its
+     * limit has room for it. */
     if (jobq__coordination_has_runnable(scheduler, queue))
         return 1;
     jobq__batch_reset(list.out);
@@ -83,7 +88,8 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
         return rc;
     if (!jobq__coordination_must_block(scheduler, list.out->first))
         return 1;
-    /* Whether the queue's limit has room for this job is known only once it is blocked. */
+    /* This ready job is subject to a limit. Have it moved to the blocked jobs, so that a later
+     * check can tell whether it is runnable. */
     jobq__coordination_request_blocking(scheduler, queue);
     return 0;
 }
@@ -105,6 +111,7 @@ static bool could_use_another_child(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
 
+    /* round_pending means that blocked or scheduled jobs may be about to become ready. */
     if (input->fetch.idle_children > 0 && jobq__policy_queues_are_empty(input) &&
         !input->fetch.round_pending)
         return false; /* an existing child has nothing to do */
@@ -113,7 +120,7 @@ static bool could_use_another_child(const jobq__scheduler *scheduler)
     return jobq__policy_may_fetch(input) && jobq__scheduler_is_connected(scheduler);
 }
 
-static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
+static void grow_if_needed(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
     const bool waited_before = state->jobs_waited;
@@ -131,14 +138,18 @@ static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
         return;
 
     resize(scheduler, jobq__min(2 * size, max), "jobs are waiting");
-    *state = (jobq__autoscale){0}; /* the first check follows when the new children are busy */
+    *state = (jobq__autoscale){0}; /* growing again takes two new checks */
 }
 
 /* ---- shrinking ------------------------------------------------------------------------------- */
 
-/* The pool may have a full set of children that are due for recycling, and a full set of others.
- * There are more if a child was removed and its replacement remained, if a dispatcher died while it
- * was removing one, or if a spare child was started for an event (scheduler/long_wait.c). */
+/* Whether the pool has more children than its size, so that this one can exit without a resize.
+ * Children that are due for recycling are counted separately from the others, because each may
+ * already have its replacement: a pool of 4 may have 4 of each kind.
+ *
+ * A surplus arises if a child was removed and its replacement remained, if a dispatcher died while
+ * it was removing one, or if an extra child was started to run listeners
+ * (scheduler/long_wait.c). */
 static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     const uint32_t recycle_due = atomic_load(&child->slot->recycle_due);
@@ -150,8 +161,9 @@ static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state
     return count > pool_size(scheduler);
 }
 
-/* Only this process assigns jobs, so the child cannot have received one in the meantime. */
-static void retire_idle_child(jobq__scheduler *scheduler, jobq__child_state *child)
+/* Asks a child that has been idle for long enough to exit, if it is surplus or the pool may shrink.
+ * Only this process assigns jobs, so the child cannot have received one in the meantime. */
+static void remove_if_unneeded(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     char reason[64];
 
@@ -172,7 +184,9 @@ static void retire_idle_child(jobq__scheduler *scheduler, jobq__child_state *chi
     jobq__demand_refresh(scheduler);
 }
 
-static void shrink(jobq__scheduler *scheduler)
+/* Keeps an idle timer per child (retire_at_ms, 0 while it is not idle). Acts on the timers that
+ * have expired, and makes the dispatcher wake up for the earliest of the others. */
+static void remove_idle_children(jobq__scheduler *scheduler)
 {
     int64_t *poll_at_ms = &scheduler->input.deadlines.children_at_ms;
 
@@ -189,7 +203,7 @@ static void shrink(jobq__scheduler *scheduler)
             if (*poll_at_ms == 0 || child->retire_at_ms < *poll_at_ms)
                 *poll_at_ms = child->retire_at_ms;
         } else if (jobq__ring_is_empty(&child->slot->jobs)) { /* it has handled its events */
-            retire_idle_child(scheduler, child);
+            remove_if_unneeded(scheduler, child);
         }
     }
 }
@@ -198,7 +212,7 @@ void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     if (scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
-    shrink(scheduler);
+    remove_idle_children(scheduler);
     if (scheduler->settings->max_processes > scheduler->settings->processes)
-        grow(state, scheduler);
+        grow_if_needed(state, scheduler);
 }

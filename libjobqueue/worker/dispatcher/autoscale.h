@@ -14,8 +14,9 @@ typedef struct {
     bool jobs_waited;      /* the last check found some, and no child has lacked a job since */
 } jobq__autoscale;
 
-/* Call in each round of the dispatcher, after assigning jobs and updating scheduler->input. May
- * make store calls. In a pool of fixed size, it only removes surplus children. */
+/* Call in each iteration of the dispatcher's loop, after assigning jobs and updating
+ * scheduler->input. May make store calls. In a pool of fixed size, it only removes surplus
+ * children. */
 void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler);
 
 #endif

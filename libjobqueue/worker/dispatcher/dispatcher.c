@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The dispatcher process makes the pool's store calls. In each round it reads the children's state,
- * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
- * application code and never forks.
+ * The dispatcher process makes the store calls for a pool of child processes, which run the
+ * handlers. It runs no application code and never forks. Each iteration of its loop:
  *
- * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. Each
- * child process has a slot in shared memory, through which it receives jobs and returns results
- * (ipc/shm.h).
+ * 1. reads the children's results, assigns fetched jobs, and summarizes the state in `input`;
+ * 2. lets scheduler/policy.c choose actions from that input, such as fetching or storing outcomes;
+ * 3. executes them, and sleeps until it is woken or something is due.
+ *
+ * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. The
+ * processes share memory (ipc/shm.h): a control block for the whole pool, and a slot per child,
+ * through which the child receives jobs and returns results.
  */
 #include "worker/dispatcher/dispatcher.h"
 
@@ -33,16 +36,16 @@ enum {
     MASTER_CHECK_MIN_MS = 200,  /* minimum interval between checks of the master */
     MASTER_CHECK_MAX_MS = 1000, /* maximum interval without event_fd */
     RUNNING_LIST_INTERVAL_MS = 1000,
-    ORPHAN_TIMEOUT_MS = 5000 /* time allowed for settling after the master dies */
+    ORPHAN_TIMEOUT_MS = 5000 /* time allowed for storing outcomes after the master dies */
 };
 
 typedef struct {
     jobq__scheduler *scheduler;
     jobq__autoscale autoscale;
-    pid_t parent;
+    pid_t master_pid;
     bool master_died;
-    int64_t parent_seen_ms, orphaned_ms;
-    uint32_t stop_seen, paused_seen;
+    int64_t master_checked_ms, orphaned_ms;
+    uint32_t stop_seen, paused_seen; /* the control block's values when this iteration began */
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
     int event_fd;
     const int *log_pipes; /* carry the log to the master */
@@ -50,6 +53,7 @@ typedef struct {
 
 /* ---- startup --------------------------------------------------------------------------------- */
 
+/* Returns the lower of `fd` and `best` (-1 for none yet), but ignores an `fd` below `from`. */
 static int min_fd(int fd, int from, int best)
 {
     return fd >= from && (best < 0 || fd < best) ? fd : best;
@@ -100,6 +104,7 @@ static int init_children(jobq__scheduler *scheduler)
     return 0;
 }
 
+/* `restarted` means that this process replaces a dispatcher that died, and takes over its jobs. */
 static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
                                          const int log_pipes[JOBQ__PIPE_ENDS])
 {
@@ -111,7 +116,7 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
     jobq__logger_relay(scheduler->logger, log_pipes);
-    scheduler->control->silent = restarted;
+    scheduler->control->silent = restarted; /* paused queues have been logged already */
     /* Make due delayed jobs ready before the first fetch. */
     scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
     if (restarted)
@@ -121,7 +126,9 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
 
 /* ---- death of the master --------------------------------------------------------------------- */
 
-static void check_master(dispatcher_state *dispatcher)
+/* Begins an immediate shutdown when the master has died. From then on, this process does two of the
+ * master's tasks: it writes the log, and it detects dead children. */
+static void stop_if_master_died(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
@@ -129,10 +136,10 @@ static void check_master(dispatcher_state *dispatcher)
         jobq__results_detect_deaths(scheduler);
         return;
     }
-    if (scheduler->now_ms - dispatcher->parent_seen_ms < MASTER_CHECK_MIN_MS)
+    if (scheduler->now_ms - dispatcher->master_checked_ms < MASTER_CHECK_MIN_MS)
         return;
-    dispatcher->parent_seen_ms = scheduler->now_ms;
-    if (getppid() == dispatcher->parent)
+    dispatcher->master_checked_ms = scheduler->now_ms;
+    if (getppid() == dispatcher->master_pid)
         return;
     dispatcher->master_died = true;
     dispatcher->orphaned_ms = scheduler->now_ms;
@@ -144,13 +151,13 @@ static void check_master(dispatcher_state *dispatcher)
         "the worker's master process died; storing the results of finished jobs and exiting");
 }
 
-static bool is_overdue(const dispatcher_state *dispatcher)
+static bool orphan_timeout_expired(const dispatcher_state *dispatcher)
 {
     return dispatcher->master_died &&
            dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_TIMEOUT_MS;
 }
 
-/* ---- one round ------------------------------------------------------------------------------- */
+/* ---- one iteration --------------------------------------------------------------------------- */
 
 static bool is_active(const jobq__policy_input *input)
 {
@@ -164,14 +171,14 @@ static bool is_assigning(const jobq__policy_input *input)
     return is_active(input) && (!input->control.all_paused || input->hooks.unfinished > 0);
 }
 
-static void refresh_state(dispatcher_state *dispatcher)
+static void collect_results_and_assign(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
 
-    check_master(dispatcher);
+    stop_if_master_died(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
     jobq__control_tick(scheduler);
@@ -179,6 +186,8 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__demand_refresh(scheduler);
 
     jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
+    /* jobq__assign_jobs works these out anew: the jobs whose start must first be written to the
+     * store, and the time at which to look at the children again. */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
     if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
@@ -197,18 +206,22 @@ static void refresh_state(dispatcher_state *dispatcher)
         scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
 }
 
+/* Writes the worker's readiness and its number of assigned jobs to the control block. */
 static void publish_state(jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler);
-    const bool can_run_jobs = !jobq__outage_check_application(scheduler) &&
-                              atomic_load(&scheduler->control_block->child_started);
+    const bool has_app_outage = jobq__outage_check_application(scheduler);
+    const bool can_run_jobs =
+        !has_app_outage && atomic_load(&scheduler->control_block->child_started);
     const bool wants_jobs = is_active(&scheduler->input) && !scheduler->input.control.all_paused;
     const bool ready = connected && can_run_jobs && wants_jobs;
     const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
+    bool ready_changed;
 
     if (newly_registered)
         atomic_store(&scheduler->control_block->registered, 1);
-    if ((jobq__ready_set(scheduler->worker, ready) && ready) || newly_registered)
+    ready_changed = jobq__ready_set(scheduler->worker, ready);
+    if ((ready_changed && ready) || newly_registered)
         jobq__wake_master(&scheduler->worker->shared); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->jobs->assigned,
                           memory_order_relaxed);
@@ -230,22 +243,23 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Whether a dead child needs attention, rather than just waiting for its results to be stored. */
+/* Whether the child is dead, and either has jobs that must be ended or a slot that can be freed. In
+ * between, it only waits until its `unsettled` results are stored. */
 static bool needs_death_handling(const jobq__child_state *child)
 {
     return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* Whether the child's ability to accept jobs has changed since this round read it.
- * jobq__child_is_live() only says that the child is alive and not exiting. The cached
- * child->accepts_jobs is also false for a child that is stuck, on standby or vetoed
- * (scheduler/children.h), so the comparison includes those flags. */
+/* Whether, since this iteration read the child's state, it has started or begun to exit, or its
+ * listeners have changed their veto against new jobs. */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
+    /* A live child either accepts jobs or has one of three reasons not to. */
+    const bool was_live = child->accepts_jobs || child->stuck || child->standby || child->vetoed;
 
-    return is_live != (child->accepts_jobs || child->stuck || child->standby || child->vetoed) ||
+    return is_live != was_live ||
            (is_live && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
 }
 
@@ -268,7 +282,9 @@ static bool has_pending_work(const dispatcher_state *dispatcher)
     return false;
 }
 
-static void sleep_until(dispatcher_state *dispatcher, const jobq__actions *actions)
+/* Sleeps for at most actions->wait_ms. event_fd also reports the master's death, but stays readable
+ * after it. Without event_fd, the sleep is kept short so that the loop can poll for deaths. */
+static void sleep_until_woken(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
@@ -293,18 +309,18 @@ static void wait_for_events(dispatcher_state *dispatcher, const jobq__actions *a
         return;
     atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
     if (!has_pending_work(dispatcher))
-        sleep_until(dispatcher, actions);
+        sleep_until_woken(dispatcher, actions);
     atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
 }
 
 /* Returns true when the dispatcher should exit. */
-static bool run_round(dispatcher_state *dispatcher)
+static bool run_iteration(dispatcher_state *dispatcher)
 {
     jobq__actions actions;
 
     dispatcher->stop_seen = atomic_load(&dispatcher->scheduler->control_block->stop);
     dispatcher->paused_seen = atomic_load(&dispatcher->scheduler->control_block->paused);
-    refresh_state(dispatcher);
+    collect_results_and_assign(dispatcher);
 
     jobq__policy_decide_actions(&dispatcher->scheduler->input, &actions);
     if (actions.requeue)
@@ -314,7 +330,7 @@ static bool run_round(dispatcher_state *dispatcher)
     jobq__results_release(dispatcher->scheduler);
     publish_state(dispatcher->scheduler);
 
-    if (actions.finished || is_overdue(dispatcher))
+    if (actions.finished || orphan_timeout_expired(dispatcher))
         return true;
     wait_for_events(dispatcher, &actions);
     return false;
@@ -342,13 +358,13 @@ static void finish(jobq__scheduler *scheduler)
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
                                      const int log_pipes[JOBQ__PIPE_ENDS])
 {
-    dispatcher_state dispatcher = {.parent = worker->master_pid, .log_pipes = log_pipes};
+    dispatcher_state dispatcher = {.master_pid = worker->master_pid, .log_pipes = log_pipes};
 
     dispatcher.scheduler = create_scheduler(worker, restarted, log_pipes);
-    dispatcher.parent_seen_ms = dispatcher.scheduler->now_ms;
+    dispatcher.master_checked_ms = dispatcher.scheduler->now_ms;
     dispatcher.event_fd =
-        jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], dispatcher.parent);
-    while (!run_round(&dispatcher))
+        jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], dispatcher.master_pid);
+    while (!run_iteration(&dispatcher))
         ;
     finish(dispatcher.scheduler);
     _exit(0);

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * In the dispatcher (the process that makes the pool's store calls): reads job results from the
- * children, handles their deaths, and takes over the jobs of a previous dispatcher.
+ * children, handles their deaths, and takes over the jobs of a previous dispatcher. The master is
+ * the process that forks, kills and reaps the children.
  *
- * Each child has a slot in shared memory with a ring buffer of results (ipc/shm.h). A job is
- * identified there by its delivery number, and is "unsettled" until the store has recorded its
- * outcome.
+ * - A slot is a child's shared memory (ipc/shm.h). It has a ring buffer of results, and a run entry
+ *   (jobq__run) for each running job.
+ * - An inflight is this process's record of a reserved job. Its `delivery` is the part that is in
+ *   shared memory and survives a crash.
+ * - Data in a slot is tagged with the delivery's number, because later jobs reuse the space. A
+ *   field such as run->step_delivery says which job the related fields describe.
+ * - To end a job is to queue its outcome for the store. It is "unsettled" until that is written.
  */
 #include "worker/dispatcher/results.h"
 
@@ -29,7 +34,8 @@
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* The value is untrusted, because a handler can corrupt shared memory. */
+/* Returns the end time that the child reported, or the current time if that is impossible. The
+ * value is untrusted, because a handler can corrupt shared memory. */
 static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
                               int64_t ended_mono_ms)
 {
@@ -61,10 +67,12 @@ static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *infl
     }
 }
 
-static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
-                          jobq__inflight *inflight, const jobq__result_message *message, size_t n)
+/* Copies a result message of n bytes into `inflight` and ends the job, unless that must wait for
+ * the child's exit. */
+static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
+                         jobq__inflight *inflight, const jobq__result_message *message, size_t n)
 {
-    bool ran = message->ran_us >= 0;
+    bool handler_started = message->ran_us >= 0;
 
     child->last_stuck_ms = 0;
     inflight->delay_ms = message->delay_ms;
@@ -84,13 +92,14 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
     inflight->delivery->cause = message->cause;
-    if (message->has_reset_limits)
+    if (message->has_reset_limits) /* the job saved a step, so its tries count from there */
         jobq__retry_reset_counters(&inflight->delivery->counters);
     locate_result(scheduler, inflight, message, n);
 
-    if (ran && !inflight->delivery->is_hook_job)
+    /* This sets inflight->ran. Hook jobs, which run `failed` callbacks, are not counted. */
+    if (handler_started && !inflight->delivery->is_hook_job)
         jobq__jobs_count_run(scheduler, inflight);
-    if (ran)
+    if (handler_started)
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
@@ -108,10 +117,10 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
 
-/* Looks in child->by_number first, and then searches the child's list of assigned jobs. The search
- * is needed after a dispatcher restart. The previous dispatcher reused an entry of by_number as
- * soon as it had read that job's result, so a finished job that it had not yet stored can share its
- * entry with a newer job. */
+/* Returns the child's job with this delivery number, or NULL.
+ *
+ * The table by_number normally has it. After a dispatcher restart, however, a finished job whose
+ * outcome was not yet stored can collide there with a newer job, so the list is searched too. */
 static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t delivery_number)
 {
     jobq__inflight *inflight = child->by_number[delivery_number % JOBQ__SLOT_CAPACITY];
@@ -124,8 +133,8 @@ static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t de
     return NULL;
 }
 
-static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
-                     size_t n)
+static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
+                           size_t n)
 {
     const jobq__result_message *message = bytes;
     jobq__inflight *inflight;
@@ -137,30 +146,34 @@ static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const
     if (!inflight || inflight->awaits_exit)
         return;
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
+        /* The job has not run. The child has only looked up its handler's options, with which the
+         * job is now scheduled again (scheduler/resolve.h). */
         jobq__jobs_unassign(scheduler, inflight);
         jobq__accept_resolved(scheduler, inflight->delivery, &child->slot->resolved_policy);
     } else {
-        end_by_result(scheduler, child, inflight, message, n);
+        apply_result(scheduler, child, inflight, message, n);
     }
 }
 
-static void read_child(jobq__scheduler *scheduler, jobq__child_state *child)
+static void read_child_results(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const void *bytes;
     size_t n;
 
     while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
                                     &child->cursor, &n)) != NULL)
-        read_one(scheduler, child, bytes, n);
+        handle_message(scheduler, child, bytes, n);
     jobq__progress_poll(scheduler, child);
 }
 
 void jobq__results_read(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++)
-        read_child(scheduler, &scheduler->children[i]);
+        read_child_results(scheduler, &scheduler->children[i]);
 }
 
+/* Frees the ring space of each child whose results are all stored. Until then, the jobs point into
+ * that space, and a new dispatcher could read the results again. */
 void jobq__results_release(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
@@ -193,7 +206,7 @@ static const char *signal_name(int number)
     return "signal";
 }
 
-static void describe_death(const jobq__slot *slot, char *out, size_t size)
+static void describe_exit(const jobq__slot *slot, char *out, size_t size)
 {
     int status = atomic_load(&slot->wait_status);
     uint32_t n = atomic_load(&slot->fatal_n);
@@ -210,12 +223,13 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
         snprintf(out, size, "the child process died while running the job");
 }
 
-/* If the child was killed for one job's timeout, its other jobs count as stopped, which does not
- * use a try. */
+/* Returns the outcome of a job that was running when its child died. kill_kind says why the master
+ * killed the child, if it did. A job that was not to blame, for example when another job timed out,
+ * counts as STOPPED, which does not use a try. */
 static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
                                    bool had_concurrent_jobs)
 {
-    int status = atomic_load(&slot->wait_status); /* macOS takes its address */
+    int status = atomic_load(&slot->wait_status); /* macOS's WIFEXITED needs a variable */
     uint32_t kind = atomic_load(&slot->kill_kind);
 
     if (kind == JOBQ__KILL_STOP)
@@ -253,8 +267,8 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 
-/* Prefers the error that the handler recorded with its outcome. That error is not copied, because
- * the slot is cleared only when the job is settled. */
+/* Sets the job's error to the one that its handler saved in the slot, or else to `error`. The saved
+ * one is not copied, because the slot is cleared only after the outcome is stored. */
 static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
                       const jobq__job_error *error)
 {
@@ -267,9 +281,11 @@ static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
         jobq__inflight_set_error(inflight, error);
 }
 
-/* Replaces the description of the death in `text` if the worker caused it, and adds the place. */
-static void explain_death(const jobq__scheduler *scheduler, const jobq__slot *slot,
-                          jobq_outcome outcome, int64_t timeout_ms, char *text, size_t size)
+/* `text` comes from describe_exit. If the master killed the child, this replaces it with the
+ * reason. It then appends the handler's source location, if that is known. */
+static void add_kill_reason_and_location(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                                         jobq_outcome outcome, int64_t timeout_ms, char *text,
+                                         size_t size)
 {
     const jobq_trace *trace = &slot->trace;
 
@@ -283,13 +299,15 @@ static void explain_death(const jobq__scheduler *scheduler, const jobq__slot *sl
                      "the job exceeded the memory limit (max_memory) of %lld MB and was killed",
                      (long long)scheduler->settings->max_memory_mb);
     else if (atomic_load(&slot->fatal_n) > 0)
-        return; /* a fatal error names its place */
+        return; /* a fatal error already includes its location */
     if (trace->location[0])
         jobq__format(text + strlen(text), size - strlen(text), " in %.*s() at %.*s",
                      (int)sizeof(trace->function), trace->function, (int)sizeof(trace->location),
                      trace->location);
 }
 
+/* Whether an error is stored with this outcome. A STOPPED job gets one only if it was killed in
+ * order to cancel it (a hard cancellation). */
 static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     if (outcome == JOBQ_OUTCOME_STOPPED)
@@ -299,17 +317,19 @@ static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
 }
 
 /* Ends a job that was running when its child died, using what the child left in shared memory. */
-static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
-                            jobq__inflight *inflight, bool had_concurrent_jobs)
+static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *child,
+                                jobq__inflight *inflight, bool had_concurrent_jobs)
 {
     const jobq__slot *slot = child->slot;
     jobq_outcome outcome = classify_death(slot, inflight->delivery->number, had_concurrent_jobs);
     const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
-    int64_t since = run ? atomic_load(&run->started_ms) : 0;
+    int64_t started_ms = run ? atomic_load(&run->started_ms) : 0;
     int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
     char text[JOBQ__FATAL_SIZE + 64];
     jobq__job_error error = {0};
 
+    /* A step is a named part of a handler whose result is stored. If the job died in one, that
+     * step's backoff and timeout apply. */
     if (run && atomic_load(&run->step_delivery) == inflight->delivery->number) {
         inflight->delivery->in_step = true;
         inflight->delay_ms = run->step_backoff_ms;
@@ -317,23 +337,26 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         error.where =
             jobq__slice(run->running_step, strnlen(run->running_step, sizeof(run->running_step)));
     }
-    inflight->ran_us =
-        since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
+    inflight->ran_us = started_ms > 0 && started_ms <= scheduler->now_ms
+                           ? (scheduler->now_ms - started_ms) * 1000
+                           : 0;
     if (inflight->delivery->concurrency <= 1)
         inflight->usage = slot->final_usage;
 
-    describe_death(slot, text, sizeof(text));
+    describe_exit(slot, text, sizeof(text));
+    /* If this attempt stored a step (as an attachment of the job), its tries count from there. */
     if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
         inflight->delivery->policy.has_attachments = true;
     }
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
-    explain_death(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
+    add_kill_reason_and_location(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
     error.message = jobq__slice_text(text);
     jobq__trace_attach(&slot->trace, &error);
     if (needs_error(inflight, outcome))
         set_error(slot, inflight, &error);
 
+    /* With a done statement, the application's own transaction may have completed the job. */
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);
@@ -342,7 +365,8 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     child->unsettled++;
 }
 
-/* Revokes the unstarted jobs and attributes the death to every job that was running. */
+/* Takes the unstarted jobs back, and ends the others. A job that had finished and only awaited this
+ * exit keeps its outcome. */
 static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     size_t started = 0;
@@ -355,8 +379,8 @@ static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state
         if (child->assigned.first->awaits_exit)
             jobq__jobs_end(scheduler, child->assigned.first, child->assigned.first->outcome);
         else
-            attribute_crash(scheduler, child, child->assigned.first,
-                            /* had_concurrent_jobs */ started > 1);
+            end_job_after_death(scheduler, child, child->assigned.first,
+                                /* had_concurrent_jobs */ started > 1);
     }
 }
 
@@ -389,7 +413,7 @@ void jobq__results_handle_deaths(jobq__scheduler *scheduler)
 
         if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
             continue;
-        read_child(scheduler, child);
+        read_child_results(scheduler, child);
         if (child->assigned.count > 0)
             end_jobs_of_dead_child(scheduler, child);
         if (is_drained(child)) {
@@ -411,6 +435,9 @@ static bool is_running(pid_t pid)
     return state && state != 'Z' && state != 'X';
 }
 
+/* Does the dead master's work: marks the children that have exited as dead, and kills the
+ * subprocesses of their unfinished jobs. Only a parent can read an exit status, so SIGKILL is
+ * assumed. */
 void jobq__results_detect_deaths(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
@@ -440,8 +467,8 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
     scheduler->jobs->assigned++;
 }
 
-/* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
- * caller requeues it unless it has started. */
+/* Rebuilds an inflight from the delivery that the previous dispatcher left in shared memory. The
+ * job's body was lost with that process, so the caller requeues the job unless it has started. */
 static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     uint32_t state = atomic_load(&inflight->delivery->state);
@@ -459,7 +486,9 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     }
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
-    if (state == JOBQ__DELIVERY_POSTPONED) { /* its error and result are lost */
+    /* A postponed job had finished, but a lock in the store kept its outcome from being written.
+     * The outcome has survived, while the error and the result are lost. */
+    if (state == JOBQ__DELIVERY_POSTPONED) {
         inflight->marked_running = true;
         inflight->delay_ms = inflight->delivery->postponed.delay_ms;
         inflight->ran_us = inflight->delivery->postponed.ran_us;
@@ -478,5 +507,5 @@ void jobq__results_recover(jobq__scheduler *scheduler)
         jobq__assign_clear_stale(scheduler, &scheduler->children[i]);
     jobq__jobs_requeue_prefetched(scheduler);
     jobq__hooks_recover(scheduler);
-    scheduler->reconcile->needed = true;
+    scheduler->reconcile->needed = true; /* compare these jobs with the store's reservations */
 }

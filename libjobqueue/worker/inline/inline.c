@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inline mode (processes = 0, run_next) runs the scheduler and one job at a time in the calling
- * process. The lease is extended to cover each job's timeout. With no supervising process to kill
- * the process, timeouts and hard stops can only interrupt the handler with a signal.
+ * Inline mode runs the scheduler and one job at a time in the calling process. It serves a worker
+ * with processes = 0, and the bindings' run_next(), which runs at most one job (`single_job`).
  *
- * A "hook" job runs the `failed` callback of a dead job.
+ * The language binding calls jobq__inline_next in a loop. That function runs iterations of the
+ * scheduler (decide, call the store, wait) until it can return a job or an event as a JOBQ_STEP_*
+ * value. The scheduler stands still during a job, so the lease is first extended to cover the job's
+ * timeout. No supervisor can kill this process, so a timeout or a forced stop can only interrupt
+ * the handler with a signal.
  *
- * The language binding calls jobq__inline_next in a loop. That function runs rounds of the
- * scheduler (decide, call the store, wait) until it can return a job or an event.
+ * - A prefetched job is reserved but has not started. To settle a job is to report its outcome.
+ * - A hook job runs the `failed` callback of a dead job. (worker->hooks is unrelated: it holds the
+ *   binding's callbacks.)
+ * - A listener of the `looping` event, which precedes each job, can veto the start of jobs.
  */
 #include "worker/inline/inline.h"
 
@@ -33,11 +38,12 @@
 #include "worker/scheduler/settlement.h"
 #include "worker/scheduler/write_ahead.h"
 
-enum { EXIT_MEMORY = 12 };
+enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
-/* Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if the job cannot start now. */
+/* Starts the first prefetched job. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if
+ * the job cannot start now. */
 static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -46,10 +52,13 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     const jobq_conf *conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
+    /* If the store has failed since the fetch, the reservation may be lost. A job on its last try
+     * is then requeued, because it could otherwise run twice. */
     if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
         jobq__jobs_requeue_prefetched(scheduler);
         return 0;
     }
+    /* Some jobs must first release their unique key or report their start to a rate limit. */
     if (!jobq__exchange_write_ahead(scheduler, inflight))
         return 0;
     rc = jobq__heartbeat_send(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
@@ -61,9 +70,10 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
                         inflight->delivery->delivered_at_ms);
     if (rc < 0)
         return rc;
-    worker->job.policy = inflight->delivery->policy; /* hooks have their own policy */
+    worker->job.policy = inflight->delivery->policy; /* a hook job has its own policy */
     worker->job.counters = inflight->delivery->counters;
     worker->job.max_result = worker->queue->conf->s.max_payload;
+    /* An unresolved job does not run yet. The binding only reports its handler's options. */
     if (!worker->job.policy.unresolved)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
@@ -74,8 +84,9 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The event is dropped if memory ran out while encoding or decoding it. */
-static int next_event(jobq_worker *worker, jobq_event **event_out)
+/* Removes the first event from the scheduler's queue and returns JOBQ_STEP_EVENT. Returns 0 if the
+ * event is lost because memory ran out while encoding or decoding it. */
+static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
     const jobq__buf *bytes = &state->scheduler->events->first->bytes;
@@ -90,24 +101,27 @@ static int next_event(jobq_worker *worker, jobq_event **event_out)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-static void check_memory(struct jobq__inline *state)
+static void stop_if_over_memory_limit(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
     int64_t limit_mb = scheduler->settings->recycle_memory_mb, kb;
 
     if (limit_mb == 0 || scheduler->control->single_job)
         return;
-    jobq__memory_start(&state->memory, limit_mb * 1024); /* the first round precedes all jobs */
+    jobq__memory_start(&state->memory, limit_mb * 1024); /* acts only once, before the first job */
     if (scheduler->jobs->ended.count == 0)
-        return;
+        return; /* memory is checked only after a job */
     kb = jobq__memory_check(&state->memory, limit_mb * 1024);
-    if (kb <= limit_mb * 1024 ||
-        !jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MEMORY,
-                                  (kb + 1023) / 1024))
+    if (kb <= limit_mb * 1024)
         return;
-    jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
+    /* A worker that was already stopping keeps its exit code. */
+    if (jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MEMORY,
+                                 (kb + 1023) / 1024))
+        jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
 }
 
+/* Handles signals and limits, updates the `input` from which scheduler/policy.c chooses the next
+ * actions, and publishes the worker's readiness. */
 static void refresh_state(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -115,9 +129,10 @@ static void refresh_state(struct jobq__inline *state)
 
     jobq__inline_handle_signals(state);
     scheduler->now_ms = jobq__clock_mono_ms();
-    check_memory(state);
+    stop_if_over_memory_limit(state);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
+    /* A deliberate veto makes the queues count as empty. A failed listener does not. */
     input->fetch.vetoed = scheduler->worker->loop.vetoed && !scheduler->worker->loop.failed;
     /* To the policy, this process is a single child that takes one job at a time. */
     input->fetch.demand = input->fetch.idle_children = scheduler->worker->loop.vetoed ? 0 : 1;
@@ -144,8 +159,9 @@ static void wait_without_handle(const struct jobq__inline *state, int64_t wait_m
         hooks->idle_leave(hooks->user_data);
 }
 
-/* An in-process store (`memory:`) receives new jobs only from other threads. They use the
- * same queue handle, so the worker waits without it, and they wake the worker afterwards. */
+/* Waits for a job on an in-process store (`memory:`). Only other threads can push one. They need
+ * the same queue handle, so the worker just polls the store before and after a wait without the
+ * handle. Those threads wake the worker. */
 static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -157,13 +173,14 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
     jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
 }
 
+/* Waits as long as the policy asks, but not past the next systemd keep-alive or `looping` event. */
 static void wait_for_events(struct jobq__inline *state, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = state->scheduler;
-    const int64_t left_ms = state->notify_at_ms - scheduler->now_ms;
-    const int64_t wait_ms =
-        jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms,
-                           left_ms < actions->wait_ms && left_ms >= 0 ? left_ms : actions->wait_ms);
+    const int64_t notify_in_ms = state->notify_at_ms - scheduler->now_ms;
+    const bool notify_first = notify_in_ms < actions->wait_ms && notify_in_ms >= 0;
+    const int64_t wait_ms = jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms,
+                                               notify_first ? notify_in_ms : actions->wait_ms);
 
     jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     if (wait_ms == 0)
@@ -178,16 +195,18 @@ static void wait_for_events(struct jobq__inline *state, const jobq__actions *act
 }
 
 /* Returns true when the worker should stop. */
-static bool run_round(struct jobq__inline *state)
+static bool run_iteration(struct jobq__inline *state)
 {
     jobq__actions actions;
 
     refresh_state(state);
     jobq__policy_decide_actions(&state->scheduler->input, &actions);
+    /* The one job that is fetched may be a rescued one, whose previous worker died. */
     jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
-    /* A prefetched job cannot start during the backoff after a failed store call. */
+    /* Wait unless there is a job or an event to return. A prefetched job cannot start during the
+     * backoff after a failed store call. */
     if ((state->scheduler->jobs->prefetched.count == 0 ||
          jobq__outage_is_backing_off(state->scheduler)) &&
         !state->scheduler->events->first)
@@ -221,12 +240,13 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     return rc;
 }
 
-/* Waits for the backoff after a failed `child.started` listener. No other listener may run yet. */
+/* After a `child.started` listener has failed: waits for the backoff and returns that event again,
+ * or JOBQ_STEP_STOP. Other events are dropped, because no other listener may run yet. */
 static int retry_start(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
 
-    while (!run_round(state)) {
+    while (!run_iteration(state)) {
         while (state->scheduler->events->first)
             jobq__event_queue_drop(state->scheduler);
         if (jobq__loop_retry_start(worker, &state->event, event_out))
@@ -254,7 +274,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ false);
     for (;;) {
-        rc = state->scheduler->events->first ? next_event(worker, event_out) : 0;
+        rc = state->scheduler->events->first ? take_queued_event(worker, event_out) : 0;
         if (rc == 0)
             rc = next_loop_event(worker, event_out);
         if (rc != 0)
@@ -265,11 +285,12 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
             rc = start_prefetched(worker, job_out);
         if (rc != 0)
             return rc;
-        if (run_round(state))
+        if (run_iteration(state))
             return JOBQ_STEP_STOP;
     }
 }
 
+/* Ends the running job as crashed, because the process is about to die of the error `text`. */
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -280,13 +301,15 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
     jobq__trace_attach(jobq__trace_of(worker), &job_error);
     jobq__inflight_set_error(state->current, &job_error);
     jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* delay_ms */ -1);
+    /* Store the outcome now, and fetch nothing. */
     jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
     jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
 }
 
 /* ---- startup and shutdown -------------------------------------------------------------------- */
 
-/* The signal targets this thread. In another thread it would not interrupt a blocked handler. */
+/* Creates the timer that interrupts a handler. Its signal targets this thread, because in another
+ * thread it would not end the handler's blocking call. */
 static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
 {
     if (!worker->hooks.interrupt)
@@ -358,14 +381,15 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
     return JOBQ_ROLE_INLINE;
 }
 
-/* If the application left the loop without settling its job, the job fails as if by exit(). */
+/* Stops the scheduler and lets it store the remaining outcomes. If the application left the loop
+ * without settling its job, the job fails as if by exit(). */
 static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
         jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* delay_ms */ -1);
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, /* number */ 0);
-    while (!run_round(state))
+    while (!run_iteration(state))
         while (state->scheduler->events->first)
             jobq__event_queue_drop(state->scheduler);
 }
@@ -383,7 +407,8 @@ int jobq__inline_restart_error(const jobq_worker *worker)
         worker->job.id);
 }
 
-/* run_next prints nothing and has no exit code, so it reports an abnormal stop as an error. */
+/* Converts the worker's exit code into the result of run_next. That call prints nothing and does
+ * not exit, so it reports an abnormal stop as an error. */
 static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
@@ -412,7 +437,7 @@ int jobq__inline_finish(jobq_worker *worker)
         scheduler, !scheduler->control->single_job ||
                        jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms()));
     jobq__ready_set(scheduler->worker, false);
-    atomic_store(&control_block->dispatcher_done, 1);
+    atomic_store(&control_block->dispatcher_done, 1); /* no more outcomes will be stored */
 
     code = atomic_load(&control_block->exit_code);
     jobq__control_block_stop_message(control_block, worker->stop_message,

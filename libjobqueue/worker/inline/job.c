@@ -3,6 +3,14 @@
  * The current job of an inline worker (one that runs handlers in the calling process). This file
  * starts the job, implements the operations on it, interrupts its handler on a timeout or shutdown,
  * and settles it (passes its outcome to the scheduler).
+ *
+ * A handler is interrupted in two stages. A timer sends a signal, repeatedly. The language binding
+ * reacts by calling receive_interrupt, which says whether a timeout or a stop is due. A stop is due
+ * when a shutdown has waited for the `drain` period, or at once if the shutdown or the job's
+ * cancellation is "hard".
+ *
+ * The handler sees a jobq_job. state->current is the scheduler's record of the same job, and its
+ * `delivery` describes the reservation. Deadlines are monotonic, and 0 means none.
  */
 #include <signal.h>
 #include <string.h>
@@ -35,10 +43,10 @@ static void set_timer(struct jobq__inline *state, int64_t at_ms)
 }
 
 /* Returns the time of the next interrupt, or 0. */
-static int64_t next_interrupt(const struct jobq__inline *state)
+static int64_t next_interrupt_ms(const struct jobq__inline *state)
 {
     const int64_t timeout_at_ms = state->timeout_received ? 0 : state->deadline_ms;
-    const int64_t stop_at_ms = state->stop_received ? 0 : state->drain_at_ms;
+    const int64_t stop_at_ms = state->stop_received ? 0 : state->drain_deadline_ms;
 
     if (!state->current)
         return 0;
@@ -53,9 +61,9 @@ static void begin_drain(struct jobq__inline *state)
     int64_t drain_ms = state->scheduler->settings->drain_ms;
 
     jobq__ready_set(state->scheduler->worker, false);
-    if (drain_ms > 0 && state->drain_at_ms == 0) {
-        state->drain_at_ms = jobq__clock_mono_ms() + drain_ms;
-        set_timer(state, next_interrupt(state));
+    if (drain_ms > 0 && state->drain_deadline_ms == 0) {
+        state->drain_deadline_ms = jobq__clock_mono_ms() + drain_ms;
+        set_timer(state, next_interrupt_ms(state));
     }
 }
 
@@ -100,8 +108,9 @@ void jobq__inline_handle_signals(struct jobq__inline *state)
         begin_drain(state);
 }
 
-/* Another thread must not change the loop's state. It wakes the loop and fires the timer instead,
- * so that the worker's thread notices the request even while a handler runs. */
+/* Makes the worker notice a stop request. A caller in another thread must not change the loop's
+ * state. It wakes the loop and fires the timer instead, so that the worker's thread notices the
+ * request even while a handler runs. */
 void jobq__inline_stop(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -117,6 +126,8 @@ void jobq__inline_stop(jobq_worker *worker)
 
 /* ---- the current job ------------------------------------------------------------------------- */
 
+/* Returns the lease duration for a job. Nothing renews the lease while a job with a timeout runs,
+ * so it covers that timeout, its grace period and a margin of one normal lease. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
 {
     return policy->timeout_ms > 0
@@ -143,7 +154,8 @@ void jobq__inline_abandon_connection(jobq_worker *worker)
     stop_interrupted(worker->inline_state, JOBQ__STOP_CONNECTION);
 }
 
-/* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
+/* Stops the worker if the job may have left this process in an unknown state. An inline worker
+ * cannot replace its own process, so it leaves that to the service manager. */
 static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcome)
 {
     jobq_worker *worker = state->scheduler->worker;
@@ -159,7 +171,9 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_CLEANUP);
 }
 
-/* Schedules the job again, with the options that the application's handler resolver reported. */
+/* Schedules a job again that was handed out only to learn its handler's options. This happens for
+ * the first job of a name whose handler the application supplies on demand
+ * (scheduler/resolve.h). */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -170,6 +184,7 @@ static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__accept_resolved(scheduler, inflight->delivery, &policy);
 }
 
+/* Ends the running job and queues its outcome, which the scheduler's next store call writes. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -177,6 +192,8 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     char log[JOBQ__JOB_LOG_MAX];
 
     set_timer(state, 0);
+    /* SUSPENDED (the job will resume later) hides how the handler itself ended, such as by
+     * exit(). */
     stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? scheduler->worker->job.handler_outcome
                                                             : outcome);
     jobq__heartbeat_stop(state->heartbeat);
@@ -234,8 +251,9 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         jobq__inflight_set_result(state->current,
                                   jobq__slice(state->result_data.p, state->result_data.n));
     } else if (jobq__job_revision(job, outcome).p) {
+        /* A revision is a new payload for the retry, and is passed in place of a result. */
         jobq__inflight_set_result(state->current, job->revision);
-        if (state->current->result_data.n == 0) /* out of memory */
+        if (state->current->result_data.n == 0) /* out of memory: requeue without using a try */
             outcome = JOBQ_OUTCOME_STOPPED;
     }
     jobq__inline_end_current(state, outcome, delay_ms);
@@ -250,6 +268,7 @@ static bool is_lease_lost(const jobq_job *job)
            (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
 }
 
+/* Renews the lease and looks for a cancellation. The renewal may reveal that the lease is lost. */
 static int extend_job(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -269,17 +288,26 @@ static int extend_job(jobq_job *job)
     return rc;
 }
 
-/* Polls the store, because the loop does not run while the handler does. */
+/* Updates the current job's `cancel` from the store, because the loop does not run while the
+ * handler does. An ordinary cancellation may still become a hard one. */
+static void poll_cancellation(const struct jobq__inline *state)
+{
+    if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
+        jobq__control_poll_cancellations(state->scheduler);
+}
+
 static bool is_job_cancelled(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
     const jobq__inflight *inflight = state ? state->current : NULL;
 
-    if (inflight && !inflight->lost && inflight->cancel != JOBQ_CANCEL_HARD)
-        jobq__control_poll_cancellations(state->scheduler);
+    if (inflight)
+        poll_cancellation(state);
     return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
 }
 
+/* Stores the job's progress. Of the store's errors, only a lost lease is reported to the
+ * handler. */
 static int report_progress(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -335,9 +363,10 @@ static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
 {
     return state->current->cancel == JOBQ_CANCEL_HARD ||
            atomic_load(&state->scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
-           (state->drain_at_ms > 0 && now_ms >= state->drain_at_ms);
+           (state->drain_deadline_ms > 0 && now_ms >= state->drain_deadline_ms);
 }
 
+/* Returns the JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
 static int receive_interrupt(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -347,24 +376,27 @@ static int receive_interrupt(jobq_job *job)
     if (!state || !state->current)
         return kind;
     jobq__inline_handle_signals(state);
-    is_job_cancelled(job); /* polls the store for a cancellation */
+    poll_cancellation(state);
     if (!state->stop_received && is_stop_due(state, now_ms)) {
+        const bool is_shutdown = state->current->cancel != JOBQ_CANCEL_HARD;
+
         state->stop_received = true;
-        if (state->current->cancel != JOBQ_CANCEL_HARD &&
+        if (is_shutdown &&
             atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
             jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
-        if (state->current->cancel != JOBQ_CANCEL_HARD)
-            stop_interrupted(state, JOBQ__STOP_NONE);
+        if (is_shutdown)
+            stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
         kind = JOBQ_INTERRUPT_STOP;
     } else if (!state->timeout_received && state->deadline_ms > 0 && now_ms >= state->deadline_ms) {
         state->timeout_received = true;
         kind = JOBQ_INTERRUPT_TIMEOUT;
     }
     if (kind != JOBQ_INTERRUPT_NONE)
-        set_timer(state, next_interrupt(state));
+        set_timer(state, next_interrupt_ms(state));
     return kind;
 }
 
+/* Returns how the job has been interrupted so far, without consuming an interrupt. */
 static int get_interruption(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -383,7 +415,8 @@ static int get_interruption(const jobq_job *job)
                : JOBQ_INTERRUPT_NONE;
 }
 
-static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
+/* Starts a thread that renews the lease if the job has no timeout, which a lease could cover. */
+static void start_heartbeat_if_needed(struct jobq__inline *state, const jobq__delivery *delivery)
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
@@ -405,13 +438,16 @@ static void reset_limits(jobq_job *job)
     jobq__delivery *delivery = state->current->delivery;
     const int64_t timeout_ms = job->policy.timeout_ms;
 
+    /* Tell the scheduler about the job's steps, the parts of a handler whose results are stored as
+     * attachments of the job. A stored step resets the count of tries. */
     if (job->has_reset_counters)
         jobq__retry_reset_counters(&delivery->counters);
     delivery->in_step = job->running_step != NULL;
     delivery->policy.has_attachments |= job->steps != NULL;
+
     state->deadline_ms = timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0;
-    start_heartbeat(state, delivery);
-    set_timer(state, next_interrupt(state));
+    start_heartbeat_if_needed(state, delivery);
+    set_timer(state, next_interrupt_ms(state));
     if (!state->heartbeat &&
         state->deadline_ms - state->leased_deadline_ms > state->scheduler->settings->lease_ms / 3)
         extend_job(job);
@@ -447,8 +483,8 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
                              : 0;
     state->leased_deadline_ms = state->deadline_ms;
-    start_heartbeat(state, inflight->delivery);
-    set_timer(state, next_interrupt(state));
+    start_heartbeat_if_needed(state, inflight->delivery);
+    set_timer(state, next_interrupt_ms(state));
 
     atomic_store(&scheduler->control_block->registered, 1);
     jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
