@@ -101,15 +101,14 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     record->died_at_ms = record->state == JOBQ_DEAD ? state_value : 0;
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
-    rc = record->id.p && record->queue.p
-             ? jobq__redis_read_job(&stored, keys_only, out, record, &flags)
-             : jobq__error_nomem();
+    if (!record->id.p || !record->queue.p)
+        return jobq__error_nomem();
+    rc = jobq__redis_read_job(&stored, keys_only, out, record, &flags);
     if (rc == 0 && worker.n) {
         record->reserved_until_ms = lease_expires_at;
         record->reserved_by = jobq_batch_copy(out, worker.p, worker.n);
         rc = record->reserved_by.p ? 0 : jobq__error_nomem();
     }
-
     if (rc == 0 && awaited.n > 1)
         rc = read_optional_string(awaited, out, &record->awaited);
     rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
