@@ -460,25 +460,18 @@ static bool begin_step(jobq_worker *worker)
     return true;
 }
 
-int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
+/* Returns the next job or event, or the request to stop, as a JOBQ_STEP_* value. If there is none,
+ * it sleeps, or without `wait` returns JOBQ_STEP_WAIT. */
+static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
+                             jobq_event **event_out)
 {
-    struct jobq__child *child = worker->child;
-    jobq__slot *slot = child->slot;
-    uint32_t seen;
-    int rc;
-
-    if (jobq__loop_start_failed(&worker->loop))
-        return retry_start(worker, event_out);
-    rc = end_step(worker);
-    if (rc < 0)
-        return rc;
-    end_fd_wait(worker);
-    if (!begin_step(worker))
-        return JOBQ_STEP_STOP;
+    const struct jobq__child *child = worker->child;
 
     for (;;) {
-        seen = atomic_load(&slot->wakeup);
-        if (atomic_load(&slot->retiring))
+        const uint32_t seen = atomic_load(&child->slot->wakeup);
+        int rc;
+
+        if (atomic_load(&child->slot->retiring))
             return JOBQ_STEP_STOP;
         rc = next_loop_event(worker, /* idle */ false, event_out);
         if (rc == 0)
@@ -500,6 +493,21 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
         else if (begin_fd_wait(worker, seen))
             return JOBQ_STEP_WAIT;
     }
+}
+
+int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
+{
+    int rc;
+
+    if (jobq__loop_start_failed(&worker->loop))
+        return retry_start(worker, event_out);
+    rc = end_step(worker);
+    if (rc < 0)
+        return rc;
+    end_fd_wait(worker);
+    if (!begin_step(worker))
+        return JOBQ_STEP_STOP;
+    return take_job_or_event(worker, wait, job_out, event_out);
 }
 
 int jobq__child_fd(const jobq_worker *worker)
