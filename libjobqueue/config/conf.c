@@ -3,8 +3,11 @@
  * Option sets: name lookup, error messages, defaults and merging. conf_table.c defines the options,
  * and conf_parse.c parses their values.
  *
- * An option's scope is where it may be given (connection, worker, handler or push). A set's style
- * is the spelling of its option names: max_time, maxTime or --max-time.
+ * An option set (jobq_conf) holds the options of one scope, such as a connection, a worker or a
+ * push. Its style is the spelling of its option names: max_time, maxTime or --max-time. A binding
+ * is the PHP or Python extension.
+ *
+ * Every setter converts its value to text and parses that, so all types share one validation.
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -91,6 +94,8 @@ bool jobq__conf_is_option(const char *snake)
     return jobq__conf_find_option(snake) != NULL;
 }
 
+/* Returns the name of the i-th public option of the set's scope, or NULL past the end. The internal
+ * options come last in the table. */
 const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
@@ -102,6 +107,8 @@ const char *jobq__conf_next_name(void *user_data, size_t i)
     return NULL;
 }
 
+/* Describes the first scope in a mask of JOBQ_SCOPE_* bits. The names are in the order of the
+ * bits. */
 static const char *scope_name(int scope)
 {
     static const char *const names[] = {"the connection", "the worker", "the handler", "push",
@@ -125,7 +132,7 @@ static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *option)
 
 struct name_iterator {
     jobq_conf *conf;
-    char last[NAME_SIZE];
+    char last[NAME_SIZE]; /* holds the name that was returned last */
 };
 
 static const char *next_styled_name(void *user_data, size_t i)
@@ -174,13 +181,13 @@ static const char *next_binding_option(void *user_data, size_t i)
 static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
 {
     char styled_name[NAME_SIZE];
-    const jobq__option *elsewhere = jobq__conf_find_option(name);
+    const jobq__option *in_other_scope = jobq__conf_find_option(name);
     const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
 
     if (!suggestion)
         suggestion = jobq__str_nearest(name, jobq__conf_next_name, conf);
-    if (!suggestion && elsewhere)
-        return fail_wrong_scope(conf, elsewhere);
+    if (!suggestion && in_other_scope)
+        return fail_wrong_scope(conf, in_other_scope);
     if (!suggestion)
         suggestion = jobq__str_nearest(name, next_binding_option, conf);
     if (!suggestion)
@@ -190,7 +197,8 @@ static int fail_unknown_option(jobq_conf *conf, const char *name, const char *sn
         jobq__conf_format_name(conf, suggestion, styled_name, sizeof(styled_name)));
 }
 
-/* A binding's value is looked up twice: to check its type and to set it. */
+/* Remembers the option that was found last. jobq_conf_set_value looks up a name to check the type,
+ * and the setter that it calls looks it up again. */
 static void cache_lookup(jobq_conf *conf, const jobq__option *option, const char *name)
 {
     const size_t n = strlen(name);
@@ -201,8 +209,9 @@ static void cache_lookup(jobq_conf *conf, const jobq__option *option, const char
     conf->cached_option = option;
 }
 
-/* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
-static const jobq__option *find_option(jobq_conf *conf, const char *name)
+/* Finds an option of the set's scope by name, and clears the thread's error. If there is none, it
+ * sets the error and returns NULL. */
+static const jobq__option *require_option(jobq_conf *conf, const char *name)
 {
     char snake[NAME_SIZE], styled_name[NAME_SIZE];
     const jobq__option *option;
@@ -219,6 +228,7 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
         bare_name += 2;
     to_snake(name, snake);
     option = jobq__conf_find_option(snake);
+    /* Reject a name that is spelled in another style, such as max_time for maxTime. */
     if (option) {
         const char *expected =
             jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
@@ -239,6 +249,11 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
+static bool accepts_kind(const jobq__option *option, jobq_kind kind)
+{
+    return jobq__type_info[option->type].kinds & 1 << kind;
+}
+
 static int fail_invalid_value(const jobq_conf *conf, const jobq__option *option, const char *p,
                               size_t n)
 {
@@ -246,18 +261,18 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *option,
     bool truncated = n >= sizeof(printable);
     const bool suggests_units =
         option->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
+    /* A range such as "auto, or 0 to 100" cannot follow the words "an integer from". */
+    const bool range_has_keyword = option->keywords && option->type == JOBQ__TYPE_INT;
 
     jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"",
-                               styled_name,
-                               option->keywords && option->type == JOBQ__TYPE_INT
-                                   ? ""
-                                   : jobq__type_info[option->type].range_prefix,
-                               option->range, suggests_units ? ", or " JOBQ__DURATION_FORMAT : "",
-                               printable, truncated ? "..." : "");
+    return jobq__error_invalid(
+        styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"", styled_name,
+        range_has_keyword ? "" : jobq__type_info[option->type].range_prefix, option->range,
+        suggests_units ? ", or " JOBQ__DURATION_FORMAT : "", printable, truncated ? "..." : "");
 }
 
+/* Notes that the option was given explicitly, so that merging copies it and a reset restores it. */
 static void mark_set(jobq_conf *conf, const jobq__option *option)
 {
     if (!conf->is_set[option->offset])
@@ -265,7 +280,9 @@ static void mark_set(jobq_conf *conf, const jobq__option *option)
     conf->is_set[option->offset] = 1;
 }
 
-static int finish_set(jobq_conf *conf, const jobq__option *option, int rc, const char *p, size_t n)
+/* Handles `rc`, the result of parsing the text at `p`, and returns it. */
+static int mark_set_or_report(jobq_conf *conf, const jobq__option *option, int rc, const char *p,
+                              size_t n)
 {
     if (rc == 0)
         mark_set(conf, option);
@@ -276,35 +293,37 @@ static int finish_set(jobq_conf *conf, const jobq__option *option, int rc, const
 
 int jobq_conf_check(jobq_conf *conf, const char *name)
 {
-    return find_option(conf, name) ? 0 : jobq__error_code();
+    return require_option(conf, name) ? 0 : jobq__error_code();
 }
 
 int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *option = find_option(conf, name);
+    const jobq__option *option = require_option(conf, name);
 
     if (!option)
         return jobq__error_code();
     if (!value)
         return fail_invalid_value(conf, option, "", 0);
-    return finish_set(conf, option, jobq__option_parse(option, &conf->s, &conf->strings, value, n),
-                      value, n);
+    return mark_set_or_report(
+        conf, option, jobq__option_parse(option, &conf->s, &conf->strings, value, n), value, n);
 }
 
-/* Numbers are parsed as text, in which a Unix time starts with "@". */
+/* For an option that takes a time, the number is a Unix time, whose text form is "@SECONDS". A
+ * boolean option accepts 0 and 1. */
 int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 {
-    const jobq__option *option = find_option(conf, name);
+    const jobq__option *option = require_option(conf, name);
     char text[40];
 
     if (!option)
         return jobq__error_code();
-    if (fabs(value) < 1e15 && value == floor(value) && option->type != JOBQ__TYPE_TIME) /* faster */
+    /* A whole number of up to 15 digits is faster to format as an integer. */
+    if (fabs(value) < 1e15 && value == floor(value) && option->type != JOBQ__TYPE_TIME)
         snprintf(text, sizeof(text), "%lld", (long long)value);
     else
         jobq__format(text, sizeof(text), "%s%.15g", option->type == JOBQ__TYPE_TIME ? "@" : "",
                      value);
-    if (option->type != JOBQ__TYPE_BOOL && !(jobq__type_info[option->type].kinds & 1 << JOBQ_INT))
+    if (option->type != JOBQ__TYPE_BOOL && !accepts_kind(option, JOBQ_INT))
         return fail_invalid_value(conf, option, text, strlen(text));
     return jobq_conf_set(conf, name, text, strlen(text));
 }
@@ -317,7 +336,7 @@ int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
 int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
 {
     const char *printable = value ? "true" : "false";
-    const jobq__option *option = find_option(conf, name);
+    const jobq__option *option = require_option(conf, name);
 
     if (!option)
         return jobq__error_code();
@@ -328,13 +347,13 @@ int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
 
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *option = find_option(conf, name);
+    const jobq__option *option = require_option(conf, name);
     jobq__settings before;
     int rc;
 
     if (!option)
         return jobq__error_code();
-    if (!(jobq__type_info[option->type].kinds & 1 << JOBQ_LIST))
+    if (!accepts_kind(option, JOBQ_LIST))
         return fail_invalid_value(conf, option, "a list", strlen("a list"));
     before = conf->s;
     if (!conf->is_set[option->offset] && option->type == JOBQ__TYPE_BACKOFF)
@@ -342,12 +361,12 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
     rc = value ? jobq__option_append(option, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
     if (rc < 0)
         conf->s = before;
-    return finish_set(conf, option, rc, value ? value : "", value ? n : 0);
+    return mark_set_or_report(conf, option, rc, value ? value : "", value ? n : 0);
 }
 
 /* ---- values of a binding --------------------------------------------------------------------- */
 
-/* Times before 1970 are clamped. */
+/* Sets an option to a timestamp. A time before 1970 counts as the start of 1970. */
 static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
 {
     const int64_t seconds = value->as.time.seconds, end_of_9999 = 253402300799;
@@ -373,16 +392,18 @@ int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
                         bool numeric_strings, const char **expected_out)
 {
-    const jobq__option *option = find_option(conf, name);
+    const jobq__option *option = require_option(conf, name);
     bool is_numeric_string;
 
     *expected_out = NULL;
-    if (!option || value->kind == JOBQ_NIL)
+    if (!option)
         return jobq__error_code();
+    if (value->kind == JOBQ_NIL)
+        return 0; /* null leaves the option unchanged */
 
     /* With numeric_strings, an option that takes a number also takes a string such as "5". */
-    is_numeric_string = numeric_strings && value->kind == JOBQ_STR &&
-                        (jobq__type_info[option->type].kinds & 1 << JOBQ_INT);
+    is_numeric_string =
+        numeric_strings && value->kind == JOBQ_STR && accepts_kind(option, JOBQ_INT);
     if (!is_numeric_string)
         *expected_out = jobq__option_expects(option, value);
     if (*expected_out)
@@ -400,6 +421,7 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
     case JOBQ_TIME:
         return set_time(conf, name, value);
     default: /* a list, whose elements follow through jobq_conf_add_value */
+        /* Only the lists `tags` and `sensitive` may be empty. */
         if (value->as.count > 0 || strcmp(name, "tags") == 0 || strcmp(name, "sensitive") == 0)
             return 0;
         return jobq__error_invalid(
@@ -434,9 +456,11 @@ static bool owns_strings(const jobq__option *option)
 }
 
 static jobq__settings defaults;
-static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
+static pthread_once_t defaults_once = PTHREAD_ONCE_INIT;
 
-static void read_defaults(void)
+/* Fills `defaults` from the table. String options stay NULL, so the result can be copied without
+ * allocating. The code that uses such an option applies its default. */
+static void parse_defaults(void)
 {
     for (size_t i = 0; i < jobq__option_count; i++) {
         const jobq__option *option = &jobq__options[i];
@@ -449,7 +473,7 @@ static void read_defaults(void)
 
 void jobq__settings_default(jobq__settings *s)
 {
-    pthread_once(&defaults_read, read_defaults);
+    pthread_once(&defaults_once, parse_defaults);
     *s = defaults;
 }
 

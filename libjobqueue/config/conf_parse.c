@@ -2,6 +2,10 @@
  *
  * One parser for each option type. Malformed input is always an error and never falls back to a
  * default.
+ *
+ * Each read_* function parses the n bytes at `p` into the field of its target, and each add_*
+ * function parses one element of a list. They return 0, JOBQ_ENOMEM or JOBQ_EINVAL. The message for
+ * an invalid value comes from conf.c.
  */
 #include <math.h>
 #include <string.h>
@@ -44,6 +48,7 @@ static int64_t to_ms(double seconds)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
+/* Returns the index of the text in `keywords`, or -1. */
 static int find_keyword(const char *const *keywords, const char *p, size_t n)
 {
     for (int i = 0; keywords[i]; i++)
@@ -59,7 +64,7 @@ static int read_bool(const target *t, const char *p, size_t n)
     int i = find_keyword(keywords, p, n);
 
     if (t->option->keywords && find_keyword(t->option->keywords, p, n) == 0) {
-        *(int8_t *)t->field = -1;
+        *(int8_t *)t->field = -1; /* the option's own keyword, such as "auto" */
         return 0;
     }
     if (i < 0)
@@ -86,7 +91,7 @@ static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
     const bool is_number = t->option->type == JOBQ__TYPE_SECONDS
-                               ? jobq__duration_parse(p, n, 1, &value)
+                               ? jobq__duration_parse(p, n, /* unit_s */ 1, &value)
                                : jobq__str_double(p, n, &value);
 
     if (!is_number || !in_range(t->option, value))
@@ -98,8 +103,9 @@ static int read_number(const target *t, const char *p, size_t n)
     return 0;
 }
 
-/* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
- * memory. */
+/* Returns a copy of the text, or NULL if out of memory. `old` is NULL or an earlier result, which
+ * is overwritten if the text fits, because an arena cannot free single strings. For that check,
+ * each copy is preceded by its capacity. */
 static char *copy_string(jobq__arena *strings, char *old, const char *p, size_t n)
 {
     enum { PREFIX_SIZE = 16 };
@@ -167,13 +173,14 @@ static int add_backoff(jobq__backoff *backoff, const char *p, size_t n)
 {
     double value;
 
-    if (!jobq__duration_parse(p, n, 1, &value) || !(value >= 0 && value <= JOBQ__TEN_YEARS_S) ||
-        backoff->count == JOBQ__BACKOFF_MAX)
+    if (!jobq__duration_parse(p, n, /* unit_s */ 1, &value) ||
+        !(value >= 0 && value <= JOBQ__TEN_YEARS_S) || backoff->count == JOBQ__BACKOFF_MAX)
         return JOBQ_EINVAL;
     backoff->list_ms[backoff->count++] = to_ms(value);
     return 0;
 }
 
+/* Parses a list of delays ("10,60,300") or "exponential:BASE,CAP", where 0 < BASE <= CAP. */
 static int read_backoff(const target *t, const char *p, size_t n)
 {
     static const char prefix[] = "exponential:";
@@ -182,9 +189,10 @@ static int read_backoff(const target *t, const char *p, size_t n)
     jobq__settings copy = {0};
     jobq__backoff *backoff = field_of(t->option, &copy);
 
-    if (append_all(t, &copy, p + skipped, n - skipped) < 0 ||
-        (exponential && (backoff->count != 2 || backoff->list_ms[0] == 0 ||
-                         backoff->list_ms[1] < backoff->list_ms[0])))
+    if (append_all(t, &copy, p + skipped, n - skipped) < 0)
+        return JOBQ_EINVAL;
+    if (exponential && (backoff->count != 2 || backoff->list_ms[0] == 0 ||
+                        backoff->list_ms[1] < backoff->list_ms[0]))
         return JOBQ_EINVAL;
     backoff->exponential = exponential;
     backoff->count = exponential ? 0 : backoff->count;
@@ -194,10 +202,11 @@ static int read_backoff(const target *t, const char *p, size_t n)
 
 static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size_t n)
 {
+    enum { MAX_NAME_BYTES = 1024 };
     char **names;
     char *name;
 
-    if (n == 0 || n > 1024 || !jobq__utf8_valid(p, n) || memchr(p, '\0', n))
+    if (n == 0 || n > MAX_NAME_BYTES || !jobq__utf8_valid(p, n) || memchr(p, '\0', n))
         return JOBQ_EINVAL;
     names = jobq__arena_grow(strings, list->names, list->count, sizeof(*names));
     name = names ? jobq__arena_copy(strings, p, n) : NULL;
@@ -209,6 +218,7 @@ static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size
     return 0;
 }
 
+/* Like add_name, but also applies the option's own validator and its limit on the list's length. */
 static int add_valid_name(const jobq__option *option, jobq__names *list, jobq__arena *strings,
                           const char *p, size_t n)
 {
@@ -275,11 +285,12 @@ static int read_time(const target *t, const char *p, size_t n)
     return 0;
 }
 
+/* Parses a duration, which counts from the push, or an absolute time as read_time does. */
 static int read_deadline(const target *t, const char *p, size_t n)
 {
     int64_t ms = 0;
     double seconds;
-    const bool relative = jobq__duration_parse(p, n, 1, &seconds);
+    const bool relative = jobq__duration_parse(p, n, /* unit_s */ 1, &seconds);
 
     if (relative) {
         if (seconds <= 0 || seconds > JOBQ__TEN_YEARS_S)

@@ -2,6 +2,10 @@
  *
  * The option table. To add an option, add a row here and a field in settings.h. CONTRIBUTING.md
  * has the steps for a push option.
+ *
+ * A row's scopes say where the option may be given, and its category says how help and
+ * documentation list it. The maximum of 315619200 seconds is ten years. It is written out because
+ * the macros below turn it into text.
  */
 #include "config/conf_table.h"
 
@@ -316,6 +320,8 @@ const jobq__option jobq__options[] = {
     {"forward_signals", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(forward_signals),
      FORMAT("true or false"), "false", NULL, NULL,
      "pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers"},
+    /* If a worker dies, only a job whose start was stored counts as crashed. The value is the
+     * number of the first run whose start is always stored before the handler is called. */
     {"record_starts_from", JOBQ__TYPE_INT, W | P, INTERNAL, FIELD(record_starts_from),
      RANGE_0(0, 1000000, "only final attempts"), "0", NULL, NULL,
      "store the start of this and every later run in advance; a release also ends a run"},
@@ -323,6 +329,7 @@ const jobq__option jobq__options[] = {
 const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");
 
+/* The types of PHP or Python values that an option can accept, as masks of jobq_kind. */
 enum {
     BOOL = 1 << JOBQ_BOOL,
     NUMBER = 1 << JOBQ_INT | 1 << JOBQ_DOUBLE,
@@ -331,6 +338,7 @@ enum {
     TIME = 1 << JOBQ_TIME
 };
 
+/* name, words before the range in an error, accepted types, description of those types */
 const struct jobq__type_info jobq__type_info[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {"boolean", "", BOOL, "true or false"},
     [JOBQ__TYPE_INT] = {"integer", "an integer from ", NUMBER, "a number"},

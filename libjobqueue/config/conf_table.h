@@ -11,8 +11,8 @@
 
 /* Option types. The comments give the C type of the field in jobq__settings. */
 typedef enum {
-    JOBQ__TYPE_BOOL,      /* bool, or with keywords an int8_t in which keywords[0] is -1 */
-    JOBQ__TYPE_INT,       /* int64_t; the keyword keywords[0], if any, is stored as -1 */
+    JOBQ__TYPE_BOOL,      /* bool; int8_t if it also accepts a keyword */
+    JOBQ__TYPE_INT,       /* int64_t */
     JOBQ__TYPE_BYTES,     /* int64_t */
     JOBQ__TYPE_MEGABYTES, /* int64_t, MB */
     JOBQ__TYPE_SECONDS,   /* int64_t, milliseconds */
@@ -34,9 +34,11 @@ typedef struct jobq__option {
     int scopes;                /* JOBQ_SCOPE_* */
     int category;              /* JOBQ_OPTION_* */
     size_t offset;             /* into jobq__settings */
-    double min, max;           /* in the unit the user writes; for names, their number */
+    double min, max;           /* in the user's unit; for NAMES, max limits the list's length */
     const char *range;         /* description of the valid values, for help and errors */
     const char *default_value; /* default value or NULL; for strings it is only displayed */
+    /* The words that the option accepts, ending with NULL. A BOOL or INT option may have one such
+     * word ("auto"), which is stored as -1. */
     const char *const *keywords;
     int (*check)(const char *p, size_t n); /* optional validator; returns 0 or JOBQ_EINVAL */
     const char *description;
@@ -47,7 +49,7 @@ extern const size_t jobq__option_count;
 extern const struct jobq__type_info {
     const char *name;         /* for help and documentation */
     const char *range_prefix; /* goes between "must be" and the option's range in an error */
-    int kinds;                /* bit mask of each jobq_kind that a binding may pass */
+    int kinds;                /* has bit 1 << k if PHP or Python may pass the jobq_kind k */
     const char *expected;     /* describes those kinds */
 } jobq__type_info[JOBQ__TYPES];
 /* Returns the option with this snake_case name, or NULL. */
@@ -59,6 +61,7 @@ const char *jobq__option_expects(const jobq__option *o, const jobq_token *value)
  * JOBQ_ENOMEM or JOBQ_EINVAL. The caller must set the error message for JOBQ_EINVAL. */
 int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
                        const char *p, size_t n);
+/* Like jobq__option_parse, but adds one element to an option that is a list. */
 int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
                         const char *p, size_t n);
 /* Copies the option's value. Strings are duplicated in the arena. */

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Parsed option values. conf_table.c maps each option to one field of jobq__settings.
+ *
+ * A jobq_conf is a set of options for one scope, such as a connection, a worker or a push. All
+ * scopes share the struct jobq__settings. The rows of conf_table.c describe what each field means.
  */
 #ifndef JOBQ_CONFIG_SETTINGS_H
 #define JOBQ_CONFIG_SETTINGS_H
@@ -79,7 +82,7 @@ typedef struct {
     int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, forward_signals;
-    int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which the master resolves before it forks */
+    int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
     bool check_connections, rolling_restart;
     char *shared_sockets;
     int recycle_scope; /* JOBQ__RECYCLE_* */
@@ -112,15 +115,16 @@ enum { JOBQ__OPTIONS_MAX = 192 };
 /* `is_set` is indexed by field offset and marks the options that were set explicitly. The arena
  * `strings` owns all strings. */
 struct jobq_conf {
-    int scope, style;
+    int scope;        /* JOBQ_SCOPE_* */
+    int style;        /* JOBQ_STYLE_*: max_time, maxTime or --max-time */
     int merged_style; /* naming style of the most recently merged set, used in errors */
     uint8_t is_set[sizeof(jobq__settings)];
     uint8_t set_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
     size_t set_count;
     const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
     char cached_name[32];
-    bool is_work_command;   /* preload defaults to auto */
-    bool check_queue_names; /* warn about queue names that were typed on the command line */
+    bool is_work_command;   /* from the `work` command, where preload defaults to auto */
+    bool check_queue_names; /* the queues were typed on the command line, so look for typos */
     jobq__arena strings;
     jobq__settings s; /* unset options have their default values */
 };
@@ -132,9 +136,10 @@ jobq_conf *jobq__conf_copy(const jobq_conf *conf);
 /* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
 void jobq__settings_default(jobq__settings *s);
-/* Helpers for callers that have additional options. The first checks for an option of any scope.
- * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
+/* Whether any scope has an option with this snake_case name. */
 bool jobq__conf_is_option(const char *snake);
+/* Returns the name of the i-th option of the conf's scope, or NULL past the end. It is a callback
+ * for the spelling suggestions of jobq__str_nearest. */
 const char *jobq__conf_next_name(void *conf, size_t i);
 /* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
 enum { JOBQ__OPTION_NAME_SIZE = 48 };

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates names, ids, keys and paths supplied by the user.
+ *
+ * Each check returns 0 or JOBQ_EINVAL. Those that call fail_validation also set the error message.
+ * For the others, the caller does.
  */
 #include "config/validate.h"
 
@@ -33,6 +36,7 @@ static int fail_validation(const char *what, const char *allowed, const char *p,
                                n >= sizeof(printable) ? "..." : "");
 }
 
+/* A label is 1 to `max` bytes of UTF-8 without control characters. */
 static bool is_label(const char *p, size_t n, size_t max)
 {
     return p && n >= 1 && n <= max && jobq__utf8_valid(p, n) && !has_control(p, n);
@@ -46,7 +50,8 @@ int jobq__check_name(const char *p, size_t n)
                                  p, n);
 }
 
-/* The four spaces are ASCII, no-break, em and ideographic. */
+/* Whether the text begins with a space, or with `end`, ends with one. The four spaces are ASCII,
+ * no-break, em and ideographic. */
 static bool has_space_at(const char *p, size_t n, bool end)
 {
     static const char *const spaces[] = {" ", "\xc2\xa0", "\xe2\x80\x83", "\xe3\x80\x80"};
@@ -68,6 +73,7 @@ int jobq__check_queue(const char *p, size_t n)
     return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }
 
+/* Like jobq__check_queue, but leaves the thread's error unchanged. */
 bool jobq__is_queue_name(jobq_slice name)
 {
     struct jobq_error last;
@@ -151,6 +157,8 @@ int jobq__check_schema(const char *p, size_t n)
     return valid ? 0 : JOBQ_EINVAL;
 }
 
+/* Accepts the name of a worker's log format, or the path of a log file. A path needs a slash, so
+ * that a misspelled format is not taken for a file name. */
 int jobq__check_output(const char *p, size_t n)
 {
     if (jobq__str_list_contains("auto jobs summary json quiet", p, n))

@@ -10,12 +10,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define JOBQ__FLOW_ID_PREFIX "flow~" /* no job id contains "~" */
+/* Begins the id of a flow (a batch or graph of jobs). No job id contains "~". */
+#define JOBQ__FLOW_ID_PREFIX "flow~"
 
-/* A job without a group is put into this group if it has to wait for a pause or limit. Users cannot
- * name it, because this is a control character. */
+/* A group is the tenant or resource that a job belongs to (the push option `group`). A job without
+ * one is put into this internal group when a pause or limit makes it wait. The name is a control
+ * character, so it cannot collide with a user's group. */
 #define JOBQ__DEFAULT_GROUP "\x01"
 
+/* Whether the group was named by the user, and is neither empty nor the internal one. */
 static inline bool jobq__group_is_visible(jobq_slice group)
 {
     return group.n > 0 && *(const char *)group.p != *JOBQ__DEFAULT_GROUP;
@@ -28,7 +31,7 @@ static inline bool jobq__group_is_visible(jobq_slice group)
     "1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit"
 
 /* These set an error that states the valid format. */
-int jobq__check_name(const char *p, size_t n);
+int jobq__check_name(const char *p, size_t n); /* a job's name */
 int jobq__check_queue(const char *p, size_t n);
 int jobq__check_id(const char *p, size_t n);
 
@@ -36,13 +39,13 @@ int jobq__check_id(const char *p, size_t n);
 bool jobq__is_queue_name(jobq_slice name);
 
 /* These check option values. They set no error, because the option parser reports it. */
-int jobq__check_unique(const char *p, size_t n);
+int jobq__check_unique(const char *p, size_t n); /* a deduplication key */
 int jobq__check_group(const char *p, size_t n);
-int jobq__check_label(const char *p, size_t n);
+int jobq__check_label(const char *p, size_t n); /* 1 to 255 bytes of printable UTF-8 */
 int jobq__check_cron(const char *p, size_t n);
-int jobq__check_prefix(const char *p, size_t n);
+int jobq__check_prefix(const char *p, size_t n); /* of Redis keys */
 int jobq__check_schema(const char *p, size_t n);
 int jobq__check_path(const char *p, size_t n);
-int jobq__check_output(const char *p, size_t n);
+int jobq__check_output(const char *p, size_t n); /* a log format or log file */
 
 #endif

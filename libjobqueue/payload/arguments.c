@@ -12,6 +12,10 @@
  *
  * A worker does this for every completed job. The payload is therefore read in place, without
  * validating it again, and values are copied in their encoded form.
+ *
+ * A body is an encoded payload. The job header (header.h) is stored beside it, and gives its format
+ * and sensitive keys. A secret is a string that the application has encrypted. The "argument map"
+ * is a MessagePack map of just the arguments, with long values cut, which job listings show.
  */
 #include "payload/arguments.h"
 
@@ -47,7 +51,7 @@ typedef struct {
     jobq_slice rest; /* the unread MessagePack */
     size_t count, position;
     bool has_keys;
-    const char *sensitive;  /* as in the header */
+    const char *sensitive;  /* the names to hide, separated by commas, or NULL */
     jobq_writer *converted; /* holds the MessagePack of a JSON body */
     bool is_out_of_memory;
     /* The current entry: */
@@ -83,7 +87,8 @@ static jobq_slice format_integer(const jobq_token *token, char digits[NUMBER_SIZ
     return (jobq_slice){digits, strlen(digits)};
 }
 
-/* Takes a whole value off *input. */
+/* Reads one value with everything nested in it, and advances *input past it. Returns false at the
+ * end of the input, or if it is damaged. */
 static inline bool take_value(jobq_slice *input, value *out)
 {
     jobq_token child;
@@ -125,7 +130,8 @@ static void unwrap_tagged_value(value *v)
         take_value(&contents, v);
 }
 
-/* See "Secrets" in doc/reference/payload.md. */
+/* Whether the token is an encrypted string, "jq1.KEYID.DATA" (see "Secrets" in
+ * doc/reference/payload.md). The shortest one encrypts an empty text. */
 static bool is_secret(const jobq_token *token)
 {
     enum { SHORTEST_CIPHERTEXT = 53 };
@@ -162,7 +168,8 @@ static bool is_argument(const value *v)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-/* Returns an empty slice if that fails. */
+/* Converts a JSON body to MessagePack, which the iterator owns. Returns an empty slice on
+ * failure. */
 static jobq_slice convert_json(entry_iterator *entries, jobq_slice json)
 {
     jobq_slice msgpack = {0};
@@ -177,7 +184,8 @@ static jobq_slice convert_json(entry_iterator *entries, jobq_slice json)
     return msgpack;
 }
 
-/* A scalar counts as a list of itself, and nil as an empty one. */
+/* Points the iterator at the entries of an encoded map or list. A scalar counts as a list with one
+ * element, and nil as an empty list. */
 static void begin_entries(entry_iterator *entries, jobq_slice encoded)
 {
     jobq_token root;
@@ -195,14 +203,16 @@ static void begin_entries(entry_iterator *entries, jobq_slice encoded)
     }
 }
 
-/* Returns the body as MessagePack, which is valid until close_entries. */
-static jobq_slice open_payload(entry_iterator *entries, const jobq__header *header, jobq_slice body)
+/* Initializes the iterator, and returns the body as MessagePack, which is valid until
+ * close_entries. Listings do not fetch a large body. It is empty then, and the argument map in the
+ * header is read instead. */
+static jobq_slice open_entries(entry_iterator *entries, const jobq__header *header, jobq_slice body)
 {
     memset(entries, 0, offsetof(entry_iterator, name));
     entries->sensitive = header->sensitive.p;
     if (body.n == 0) {
         body = header->arguments;
-        entries->sensitive = NULL; /* the copy has no sensitive entries */
+        entries->sensitive = NULL; /* that map has no sensitive entries */
     } else if (header->format == JOBQ_FORMAT_JSON) {
         body = convert_json(entries, body);
     }
@@ -228,7 +238,8 @@ static bool is_sensitive(const entry_iterator *entries, jobq_slice name)
     return false;
 }
 
-/* If the payload has an envelope, continues with the entries of "$arguments" and returns true. */
+/* If the first key is "$arguments", switches the iterator to the entries under that key and returns
+ * true. There are none if that key itself is sensitive. */
 static bool enter_adapter_arguments(entry_iterator *entries)
 {
     const jobq_slice name = {ARGUMENTS_KEY, strlen(ARGUMENTS_KEY)};
@@ -243,6 +254,7 @@ static bool enter_adapter_arguments(entry_iterator *entries)
     return true;
 }
 
+/* Advances to the next entry, or returns false. The name of a list's element is its index. */
 static inline bool next_entry(entry_iterator *entries)
 {
     jobq_token key;
@@ -263,6 +275,7 @@ static inline bool next_entry(entry_iterator *entries)
     return take_value(&entries->rest, &entries->value);
 }
 
+/* Like next_entry, but skips the entries that are not arguments. */
 static bool next_argument(entry_iterator *entries)
 {
     while (next_entry(entries)) {
@@ -280,7 +293,7 @@ bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
     entry_iterator entries;
     bool has_envelope;
 
-    open_payload(&entries, header, body);
+    open_entries(&entries, header, body);
     has_envelope = enter_adapter_arguments(&entries);
     close_entries(&entries);
     return has_envelope;
@@ -301,7 +314,7 @@ int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena
 {
     entry_iterator entries;
 
-    body = open_payload(&entries, header, body);
+    body = open_entries(&entries, header, body);
     body = jobq__arena_slice(arena, body.p, body.n);
     close_entries(&entries);
     if (!body.p || entries.is_out_of_memory)
@@ -326,7 +339,8 @@ int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena
 
 /* ---- matching -------------------------------------------------------------------------------- */
 
-/* An empty value is usually a variable that was not set. */
+/* Checks a filter of the form "NAME=VALUE". An empty value is rejected, because it usually comes
+ * from a variable that was not set. */
 int jobq__check_argument_selector(const char *selector)
 {
     const size_t n = strlen(selector), name_n = strcspn(selector, "=");
@@ -344,12 +358,12 @@ int jobq__check_argument_selector(const char *selector)
 
 static bool time_matches(const jobq_timestamp *time, jobq_slice text)
 {
-    jobq__buf own = {0};
+    jobq__buf formatted = {0};
     bool matches;
 
-    jobq__rfc3339_add(&own, time);
-    matches = is_word(text, jobq__buf_text(&own));
-    jobq__buf_free(&own);
+    jobq__rfc3339_add(&formatted, time);
+    matches = is_word(text, jobq__buf_text(&formatted));
+    jobq__buf_free(&formatted);
     return matches;
 }
 
@@ -390,23 +404,25 @@ static bool value_matches(const value *v, jobq_slice text)
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
                           bool *matches_out)
 {
-    const char *name = selector.p, *sign = memchr(name, '=', selector.n);
-    const size_t name_n = sign ? (size_t)(sign - name) : 0;
+    const char *name = selector.p, *equals_sign = memchr(name, '=', selector.n);
+    const size_t name_n = equals_sign ? (size_t)(equals_sign - name) : 0;
     entry_iterator entries;
 
     *matches_out = false;
-    open_payload(&entries, header, body);
+    open_entries(&entries, header, body);
     enter_adapter_arguments(&entries);
-    while (sign && next_argument(&entries))
+    while (equals_sign && next_argument(&entries))
         if (equals(entries.name, name, name_n)) {
-            *matches_out =
-                value_matches(&entries.value, (jobq_slice){sign + 1, selector.n - name_n - 1});
+            *matches_out = value_matches(&entries.value,
+                                         (jobq_slice){equals_sign + 1, selector.n - name_n - 1});
             break;
         }
     close_entries(&entries);
     return entries.is_out_of_memory ? JOBQ_ENOMEM : 0;
 }
 
+/* Whether the argument map may be too incomplete to test the selector: the argument is a list that
+ * was cut, or it is missing and the map is full. */
 bool jobq__arguments_may_lack(jobq_slice map, const char *selector)
 {
     entry_iterator entries = {0};
@@ -441,7 +457,8 @@ int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *con
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-/* The string and its suffix must have fewer than 256 bytes. */
+/* Appends the n bytes and `suffix` as one MessagePack string, which must have fewer than 256
+ * bytes. */
 static inline void add_string(jobq__buf *out, const char *p, size_t n, const char *suffix)
 {
     const size_t length = n + strlen(suffix);
@@ -459,7 +476,7 @@ static inline void add_string(jobq__buf *out, const char *p, size_t n, const cha
 
 /* Truncates a long string. The result stays longer than any value that a filter accepts, so that it
  * cannot match by accident. */
-static void add_cut_string(jobq__buf *out, const char *p, size_t n)
+static void add_truncated_string(jobq__buf *out, const char *p, size_t n)
 {
     if (n > JOBQ__ARGUMENT_MAX_BYTES)
         add_string(out, p, jobq__utf8_truncate(p, n, JOBQ__ARGUMENT_MAX_BYTES + 1), ELLIPSIS);
@@ -476,20 +493,21 @@ static void add_time(jobq__buf *out, const jobq_timestamp *time)
     if (text.failed)
         out->failed = true;
     else
-        add_cut_string(out, text.p, text.n);
+        add_truncated_string(out, text.p, text.n);
     jobq__buf_free(&text);
 }
 
 static void add_scalar(jobq__buf *out, const value *v)
 {
     if (v->token.kind == JOBQ_STR)
-        add_cut_string(out, v->token.as.text.p, v->token.as.text.n);
+        add_truncated_string(out, v->token.as.text.p, v->token.as.text.n);
     else if (v->token.kind == JOBQ_TIME)
         add_time(out, &v->token.as.time);
     else
         jobq__buf_add(out, v->encoded.p, v->encoded.n);
 }
 
+/* Appends the first JOBQ__ARGUMENTS_MAX elements of a list, and an ellipsis if it has more. */
 static void add_list(jobq__buf *out, const value *list)
 {
     const bool is_cut = list->token.as.count > JOBQ__ARGUMENTS_MAX;
@@ -505,28 +523,35 @@ static void add_list(jobq__buf *out, const value *list)
         add_string(out, "", 0, ELLIPSIS);
 }
 
-/* Returns the encoded size of the number, boolean, nil or short string at `p`, or 0 for any other
- * value. A secret is longer than such a string. The bytes are those of the MessagePack
- * specification. */
+/* Returns the encoded size of the number, boolean, nil or string of up to 31 bytes at `p`, or 0 for
+ * any other value. Such a string is too short to be a secret. The constants are the format bytes of
+ * the MessagePack specification. */
 static size_t short_scalar_size(const uint8_t *p)
 {
-    static const uint8_t sizes_from_0xc0[32] = {1, 0, 1, 1, [0x0a] = 5, 9, 2, 3, 5, 9, 2, 3, 5, 9};
+    static const uint8_t sizes_from_0xc0[32] = {
+        1, 0, 1, 1,       /* nil, unused, false, true */
+        0, 0, 0, 0, 0, 0, /* bin and ext */
+        5, 9,             /* float 32 and 64 */
+        2, 3, 5, 9,       /* uint 8 to 64 */
+        2, 3, 5, 9,       /* int 8 to 64 */
+    };
 
     if (*p <= 0x7f || *p >= 0xe0) /* fixint */
         return 1;
-    if (*p >= 0xc0) /* nil, booleans, and from 0xca on floats and integers */
+    if (*p >= 0xc0)
         return sizes_from_0xc0[*p - 0xc0];
     return *p >= MSGPACK_FIXSTR ? 1 + (size_t)(*p - MSGPACK_FIXSTR) : 0;
 }
 
-/* Many payloads are a small map of short scalars, which already is the map of their arguments.
- * Recognizing that takes a fraction of the time of building the map. */
+/* Whether the body is a small map of short scalars, and can serve as its own argument map. Many
+ * are, and this check is much faster than building the map. */
 static bool is_map_of_arguments(jobq_slice body)
 {
     const uint8_t *p = body.p;
     size_t at = 1, size = 1;
 
-    /* p[0] is the type of the map, p[1] that of its first key, and p[2] begins that key. */
+    /* p[0] is the format byte of the map, and p[1] that of its first key. If that key begins with
+     * "$" (p[2]), it may be "$arguments", which needs build_map. */
     if (body.n < 3 || (p[0] & 0xf0) != MSGPACK_FIXMAP || p[2] == ARGUMENTS_KEY[0])
         return false;
     for (; at < body.n && size > 0; at += size) {
@@ -538,6 +563,8 @@ static bool is_map_of_arguments(jobq_slice body)
     return at == body.n && size > 0;
 }
 
+/* Appends the argument map. Returns false if arguments were left out because there are too many.
+ * Running out of memory sets out->failed. */
 static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     static const uint8_t start[] = {MSGPACK_MAP16, 0, 0};
@@ -547,7 +574,7 @@ static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *ou
     entry_iterator entries;
 
     jobq__buf_add(out, start, sizeof(start));
-    open_payload(&entries, header, body);
+    open_entries(&entries, header, body);
     enter_adapter_arguments(&entries);
     for (; (has_more = next_argument(&entries)) && count < JOBQ__ARGUMENTS_MAX; count++) {
         add_string(out, entries.name.p, entries.name.n, "");
@@ -574,7 +601,7 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__b
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     entry_iterator entries;
-    const jobq_slice msgpack = open_payload(&entries, header, body);
+    const jobq_slice msgpack = open_entries(&entries, header, body);
     jobq_slice entry = entries.rest; /* begins with the key of the current entry */
 
     jobq__buf_add(out, msgpack.p, msgpack.n - entries.rest.n);
@@ -591,6 +618,7 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
     out->failed |= entries.is_out_of_memory;
 }
 
+/* Calls `visit` for each string in the value, except map keys. Returns false as soon as it does. */
 static bool visit_strings(const value *v, int depth, jobq__string_visitor visit, void *context)
 {
     jobq_slice contents = contents_of(v);
@@ -612,7 +640,7 @@ void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
 {
     entry_iterator entries;
 
-    open_payload(&entries, header, body);
+    open_entries(&entries, header, body);
     if (!enter_adapter_arguments(&entries))
         while (next_entry(&entries))
             if (is_sensitive(&entries, entries.name) &&

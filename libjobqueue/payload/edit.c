@@ -7,6 +7,9 @@
  * The payload of a framework adapter (an envelope) has a copy of the arguments in its first entry,
  * "$arguments", next to the framework's own serialized job. Only the adapter can change that, so
  * the new values are also recorded in the entry "$edits", for it to apply.
+ *
+ * An entry is hidden, and cannot be edited, if it was pushed as `sensitive` or contains an
+ * encrypted value. In the error messages, "it" is the job, which the caller names.
  */
 #include "payload/edit.h"
 
@@ -19,7 +22,8 @@
 
 #define EDITS_KEY "$edits"
 
-enum { MAX_SHOWN_BYTES = 4096, MSGPACK_STR32 = 0xdb, MSGPACK_MAP32 = 0xdf };
+enum { MAX_JSON_EDIT_BYTES = 4096, MSGPACK_STR32 = 0xdb, MSGPACK_MAP32 = 0xdf };
+enum { ARGUMENTS_ENTRY = 0 }; /* the index of "$arguments" in an envelope */
 
 static const jobq__header msgpack_header = {.format = JOBQ_FORMAT_MSGPACK};
 
@@ -31,6 +35,11 @@ static jobq__entry *find_entry(const jobq__entries *entries, const char *name)
         if (strcmp(entries->items[i].name, name) == 0)
             return &entries->items[i];
     return NULL;
+}
+
+static bool has_envelope(const jobq__editor *editor)
+{
+    return editor->envelope.count > 0;
 }
 
 static bool is_visible(const jobq__entry *entry)
@@ -46,19 +55,19 @@ static bool is_changed(const jobq__entry *entry)
 
 /* Whether the argument is offered for editing as JSON. An adapter truncates long values in its copy
  * of the arguments, and editing one of those would lose the rest of it. */
-static bool is_shown(const jobq__editor *editor, const jobq__entry *entry)
+static bool is_editable_as_json(const jobq__editor *editor, const jobq__entry *entry)
 {
     jobq_slice rest = entry->value;
     jobq_token t;
 
-    while (editor->envelope.count > 0 && jobq__msgpack_take(&rest, &t))
+    while (has_envelope(editor) && jobq__msgpack_take(&rest, &t))
         if (t.kind == JOBQ_STR ? t.as.text.n > JOBQ__ARGUMENT_MAX_BYTES
                                : jobq__token_children(&t) >= JOBQ__ARGUMENTS_MAX)
             return false;
-    return !entry->is_hidden && entry->value.n <= MAX_SHOWN_BYTES;
+    return !entry->is_hidden && entry->value.n <= MAX_JSON_EDIT_BYTES;
 }
 
-/* Frees the buffer. */
+/* Copies the buffer into the editor's arena and frees it. Returns 0 or JOBQ_ENOMEM. */
 static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice *out)
 {
     const char *text = jobq__buf_text(buf);
@@ -68,6 +77,7 @@ static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice 
     return out->p ? 0 : jobq__error_nomem();
 }
 
+/* Joins the names of the arguments that satisfy `is_listed`, as in "a, b". */
 static int list_names(const jobq__editor *editor, bool (*is_listed)(const jobq__entry *),
                       jobq_slice *out)
 {
@@ -79,8 +89,8 @@ static int list_names(const jobq__editor *editor, bool (*is_listed)(const jobq__
     return move_to_arena(editor, &names, out);
 }
 
-/* Returns NULL after an error. */
-static jobq__entry *find_argument(const jobq__editor *editor, const char *name)
+/* Returns the named argument. If it is missing or hidden, sets the error and returns NULL. */
+static jobq__entry *require_visible_argument(const jobq__editor *editor, const char *name)
 {
     jobq__entry *entry = find_entry(&editor->arguments, name);
     jobq_slice names;
@@ -104,12 +114,13 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
     rc = jobq__payload_split(header, body, arena, &editor->arguments);
     if (rc == 0 && jobq__payload_has_envelope(header, body)) {
         editor->envelope = editor->arguments;
+        /* An adapter that can apply edits says so by including this entry. */
         if (!find_entry(&editor->envelope, EDITS_KEY))
             return jobq__error_set(JOBQ_EUNSUPPORTED,
                                    "its arguments are not plain data, but serialized by its "
                                    "framework; dispatch a new job from the application");
-        rc = jobq__payload_split(&msgpack_header, editor->envelope.items->value, arena,
-                                 &editor->arguments);
+        rc = jobq__payload_split(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
+                                 arena, &editor->arguments);
     }
     for (size_t i = 0; i < editor->arguments.count && rc == 0; i++)
         if (!editor->arguments.items[i].is_hidden)
@@ -119,7 +130,7 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-static void add_length(jobq__buf *out, int type, size_t n)
+static void add_type_and_length(jobq__buf *out, int type, size_t n)
 {
     jobq__buf_addc(out, (char)type);
     for (int shift = 24; shift >= 0; shift -= 8)
@@ -134,7 +145,7 @@ typedef struct {
 
 static void add_pair(map_builder *map, const char *name, jobq_slice value)
 {
-    add_length(&map->pairs, MSGPACK_STR32, strlen(name));
+    add_type_and_length(&map->pairs, MSGPACK_STR32, strlen(name));
     jobq__buf_adds(&map->pairs, name);
     jobq__buf_add(&map->pairs, value.p, value.n);
     map->count++;
@@ -144,7 +155,7 @@ static int finish_map(const jobq__editor *editor, map_builder *map, jobq_slice *
 {
     jobq__buf whole = {.failed = map->pairs.failed};
 
-    add_length(&whole, MSGPACK_MAP32, map->count);
+    add_type_and_length(&whole, MSGPACK_MAP32, map->count);
     jobq__buf_add(&whole, map->pairs.p, map->pairs.n);
     jobq__buf_free(&map->pairs);
     return move_to_arena(editor, &whole, out);
@@ -168,18 +179,19 @@ static int join_entries(const jobq__editor *editor, const jobq__entries *entries
 int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
 {
     map_builder map = {0};
-    jobq_slice shown;
+    jobq_slice editable;
     size_t n;
     int rc;
 
     for (size_t i = 0; i < editor->arguments.count; i++)
-        if (is_shown(editor, &editor->arguments.items[i]))
+        if (is_editable_as_json(editor, &editor->arguments.items[i]))
             add_pair(&map, editor->arguments.items[i].name, editor->arguments.items[i].value);
-    rc = finish_map(editor, &map, &shown);
-    return rc < 0 ? rc : jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, shown.p, shown.n, json_out, &n);
+    rc = finish_map(editor, &map, &editable);
+    return rc < 0 ? rc
+                  : jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, editable.p, editable.n, json_out, &n);
 }
 
-/* Adds the changed arguments to those of earlier edits. */
+/* Sets the new value of "$edits": the earlier edits, merged with the arguments that changed now. */
 static int update_edits(jobq__editor *editor)
 {
     jobq__entry *edits = find_entry(&editor->envelope, EDITS_KEY);
@@ -207,23 +219,24 @@ int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *
 
     if (rc >= 0)
         rc = join_entries(editor, &editor->arguments, body_out);
-    if (rc < 0 || editor->envelope.count == 0)
+    if (rc < 0 || !has_envelope(editor))
         return rc;
-    editor->envelope.items->new_value = *body_out;
+    editor->envelope.items[ARGUMENTS_ENTRY].new_value = *body_out;
     rc = update_edits(editor);
     return rc < 0 ? rc : join_entries(editor, &editor->envelope, body_out);
 }
 
 /* ---- new values ------------------------------------------------------------------------------ */
 
-/* Writes `text` as a value of this kind. Returns false if it is none. */
-static bool write_as(jobq_writer *writer, jobq_kind kind, const char *text)
+/* Parses `text` as a value of this kind and writes it. Returns false if it is not such a value.
+ * JOBQ_NIL has no type to keep, so it accepts any JSON, and other text as a string. */
+static bool write_as_kind(jobq_writer *writer, jobq_kind kind, const char *text)
 {
     const size_t n = strlen(text);
     const bool is_json = jobq_payload_check(JOBQ_FORMAT_JSON, text, n) == 0;
     jobq_timestamp time;
     double number;
-    bool fits = true;
+    bool looks_like_kind = true;
 
     if (kind == JOBQ_STR || (kind == JOBQ_NIL && !is_json))
         return jobq_writer_str(writer, text, n) == 0;
@@ -235,20 +248,21 @@ static bool write_as(jobq_writer *writer, jobq_kind kind, const char *text)
     case JOBQ_DOUBLE:
         return jobq__str_double(text, n, &number) && jobq_writer_double(writer, number) == 0;
     case JOBQ_BOOL:
-        fits = text[0] == 't' || text[0] == 'f';
+        looks_like_kind = text[0] == 't' || text[0] == 'f';
         break;
     case JOBQ_LIST:
-    case JOBQ_MAP: /* PHP's empty array is both */
-        fits = text[0] == '[' || text[0] == '{';
+    case JOBQ_MAP: /* either is accepted, because PHP's empty array can stand for both */
+        looks_like_kind = text[0] == '[' || text[0] == '{';
         break;
-    default:
-        fits = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
+    default: /* nil or an integer */
+        looks_like_kind = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
     }
-    return fits && jobq_payload_from_json(writer, text, n) == 0;
+    return looks_like_kind && jobq_payload_from_json(writer, text, n) == 0;
 }
 
-/* Writes `text` with the type of the entry's value, and inside its Python tag if it has one. */
-static int write_like(jobq_writer *writer, const jobq__entry *entry, const char *text)
+/* Writes `text` with the type of the entry's current value. A wrapper that notes a Python type,
+ * such as {"$py:uuid": ...}, is kept. */
+static int write_with_same_type(jobq_writer *writer, const jobq__entry *entry, const char *text)
 {
     static const char *const kinds[] = {
         [JOBQ_NIL] = "UTF-8",         [JOBQ_BOOL] = "true or false",
@@ -266,7 +280,7 @@ static int write_like(jobq_writer *writer, const jobq__entry *entry, const char 
         jobq_writer_str(writer, tag.as.text.p, tag.as.text.n);
         jobq__msgpack_take(&rest, &old);
     }
-    if (write_as(writer, old.kind, text))
+    if (write_as_kind(writer, old.kind, text))
         return 0;
     return jobq__error_set(JOBQ_EINVAL,
                            "\"%s\" must be %s, got \"%.128s\"; use %s:=JSON to change its type",
@@ -293,7 +307,7 @@ static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text,
     if (!writer)
         return jobq__error_nomem();
     if (!is_json)
-        rc = write_like(writer, entry, text);
+        rc = write_with_same_type(writer, entry, text);
     else if ((rc = check_json(entry->name, text, strlen(text))) == 0)
         rc = jobq_payload_from_json(writer, text, strlen(text));
     if (rc >= 0)
@@ -307,19 +321,21 @@ static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text,
     return rc;
 }
 
+/* Applies "NAME=VALUE", which keeps the argument's type, or "NAME:=JSON", which may change it. */
 int jobq__editor_assign(jobq__editor *editor, const char *assignment)
 {
-    const size_t sign = strcspn(assignment, "=");
-    const bool is_json = sign > 0 && assignment[sign - 1] == ':';
-    const char *name = jobq__arena_copy(editor->arena, assignment, sign - is_json);
+    const size_t equals_at = strcspn(assignment, "=");
+    const bool is_json = equals_at > 0 && assignment[equals_at - 1] == ':';
+    const char *name = jobq__arena_copy(editor->arena, assignment, equals_at - is_json);
     jobq__entry *entry;
 
     if (!name)
         return jobq__error_nomem();
-    if (!assignment[sign])
+    if (!assignment[equals_at])
         return jobq__error_set(JOBQ_EINVAL, "expected NAME=VALUE, got \"%.128s\"", assignment);
-    entry = find_argument(editor, name);
-    return entry ? set_value(editor, entry, assignment + sign + 1, is_json) : jobq__error_code();
+    entry = require_visible_argument(editor, name);
+    return entry ? set_value(editor, entry, assignment + equals_at + 1, is_json)
+                 : jobq__error_code();
 }
 
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
@@ -334,14 +350,14 @@ int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < given.count; i++) {
-        jobq__entry *entry = find_argument(editor, given.items[i].name);
+        jobq__entry *entry = require_visible_argument(editor, given.items[i].name);
 
         if (!entry)
             return jobq__error_code();
         entry->new_value = given.items[i].value;
     }
     for (size_t i = 0; i < editor->arguments.count; i++)
-        if (is_shown(editor, &editor->arguments.items[i]) &&
+        if (is_editable_as_json(editor, &editor->arguments.items[i]) &&
             !editor->arguments.items[i].new_value.p)
             return jobq__error_set(JOBQ_EINVAL,
                                    "\"%s\" is missing; an argument can be null, but not removed",

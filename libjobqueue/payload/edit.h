@@ -3,7 +3,7 @@
  * Changes the arguments in a payload (see "Edits" in doc/reference/payload.md). All other values
  * are copied in their encoded form, so they keep their exact type.
  *
- * The functions return 0 or an error code. The error's message is only the cause, without the job.
+ * The functions return 0 or an error code. The caller adds the job's id to the message.
  */
 #ifndef JOBQ_PAYLOAD_EDIT_H
 #define JOBQ_PAYLOAD_EDIT_H
@@ -13,16 +13,17 @@
 typedef struct {
     jobq__arena *arena; /* owns everything */
     jobq__entries arguments;
-    jobq__entries envelope; /* the entries of an adapter's payload; otherwise empty */
+    jobq__entries envelope; /* a framework job's outer entries (arguments.h), or empty */
 } jobq__editor;
 
 /* The body must be valid. Fails with JOBQ_EUNSUPPORTED if it has nothing that can be edited. */
 int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
                       jobq_slice body);
-/* Implements jobq_info_editable_arguments. */
+/* Gets the arguments that can be edited, as a JSON object. Free it with jobq_text_free. */
 int jobq__editor_to_json(const jobq__editor *editor, char **json_out);
-/* These two apply a member of jobq_edit. They fail with JOBQ_EINVAL if it is invalid. */
+/* Applies "NAME=VALUE" or "NAME:=JSON". Fails with JOBQ_EINVAL if that is invalid. */
 int jobq__editor_assign(jobq__editor *editor, const char *assignment);
+/* Applies an edited result of jobq__editor_to_json. Fails with JOBQ_EINVAL if it is invalid. */
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json);
 /* Gets the new body as MessagePack, and the names of the changed arguments as text. */
 int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out);

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the job header, which holds the push options and the context.
- * Its map has single-letter keys, and times are in ms. Besides those in header.h, they are:
+ * Encodes and decodes the job header, which is stored beside the body (the encoded payload). It
+ * consists of a version byte, a byte for the body's format, and an optional MessagePack map of push
+ * options. Times are in ms. Besides the keys that header.h lists, the map has these:
  *
  *   b  backoff, as a list of delays
  *   e  exponential backoff, as [base, cap]
  *   r  retry deadline, as Unix time (R: relative to the push or manual retry)
  *   x  expiry, as Unix time (X: likewise relative)
  *   d  true to drop the job when it expires
- *   c  context, a map of strings
- *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
+ *   c  context, a map of strings that the application passes along with the job
+ *   f  the job's flow (a batch or graph of jobs), as [id, queue that holds the flow's data]; in a
+ *      graph, the job's key in it is a third element
  *   s  true to release the unique key when the job first starts
  *   a  the number of tries that are added to the job's limit
  *   p  a copy of the arguments of a large body, as the bytes of a MessagePack map
@@ -28,9 +30,11 @@
 
 enum { PREFIX_SIZE = 2 /* the version, and the body's format: 'm' (MessagePack) or 'j' (JSON) */ };
 
+/* The entries of the map. Their order must match `letters` below. */
 typedef enum {
 #define ENUMERATOR(key, option, member) F_##option,
-    JOBQ__HEADER_INTEGERS(ENUMERATOR) F_BACKOFF,
+    JOBQ__HEADER_INTEGERS(ENUMERATOR) /* F_tries, ... */
+    F_BACKOFF,
     F_EXPONENTIAL,
     F_RETRY_AT,
     F_RETRY_IN,
@@ -43,7 +47,8 @@ typedef enum {
     F_EXTRA_TRIES,
     F_ARGUMENTS,
 #define STRING_ENUMERATOR(key, option) F_##option,
-    JOBQ__HEADER_STRINGS(STRING_ENUMERATOR) F_COUNT
+    JOBQ__HEADER_STRINGS(STRING_ENUMERATOR) /* F_tags, ... */
+    F_COUNT
 } field;
 _Static_assert(F_COUNT <= 32, "a set of fields is a bit mask in an unsigned int");
 
@@ -161,7 +166,7 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         put_string(packer, h->option); \
         break;
         JOBQ__HEADER_STRINGS(PUT_STRING)
-    default:
+    default: /* F_CONTEXT */
         put_context(packer, h);
     }
 }
@@ -176,7 +181,7 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h)
     size_t count = h->unknown_count;
 
     if (present == 0 && count == 0 && h->format == JOBQ_FORMAT_MSGPACK)
-        return 0;
+        return 0; /* an empty header stands for the defaults */
     jobq__buf_add(out, prefix, sizeof(prefix));
     if (present || count) {
         msgpack_packer_init(&packer, out, append);
@@ -253,7 +258,7 @@ static bool read_flag(header_reader *in, const char *message)
     return require(in, t.kind == JOBQ_BOOL, message) && t.as.boolean;
 }
 
-/* The result points into the header, as all MessagePack strings do. */
+/* Reads a string without copying it. The result points into the encoded header. */
 static jobq_slice read_string(header_reader *in, const char *message)
 {
     const jobq_token t = next_token(in);
@@ -262,7 +267,7 @@ static jobq_slice read_string(header_reader *in, const char *message)
                                                     : (jobq_slice){"", 0};
 }
 
-/* The copy is terminated. */
+/* Reads a string into the arena. The copy ends with a NUL, because the arena's memory is zeroed. */
 static jobq_slice copy_string(header_reader *in, const char *message)
 {
     const jobq_slice text = read_string(in, message);
@@ -330,7 +335,8 @@ static void read_arguments(header_reader *in)
         in->h.arguments = (jobq_slice){t.as.text.p, t.as.text.n};
 }
 
-/* Keeps the entry that begins at offset `start` of the map, for forward compatibility. */
+/* Reads the value of an unknown key, and appends the whole entry, which begins at offset `start`,
+ * to h.unknown. An option from a newer version thus survives when the header is written again. */
 static void read_unknown(header_reader *in, size_t start)
 {
     const jobq_token first = next_token(in);
@@ -344,6 +350,7 @@ static void read_unknown(header_reader *in, size_t start)
     in->h.unknown_count++;
 }
 
+/* Reads a key and returns its field, or F_COUNT if it is unknown. */
 static field read_key(header_reader *in)
 {
     const jobq_token t = next_token(in);
@@ -456,7 +463,7 @@ int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
     in.h = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
     rc = read_prefix(bytes.p, bytes.n, &in.h);
     if (bytes.n > 1)
-        h_out->format = in.h.format;
+        h_out->format = in.h.format; /* even on failure, so that the body can be decoded */
     if (rc > 0) {
         in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
         in.arena = arena;

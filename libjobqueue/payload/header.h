@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header holds the body's format, the push options and the context (see
- * doc/reference/payload.md):
+ * The job header is stored beside the body (the encoded payload). It holds the body's format, the
+ * push options and the context, a map of strings that the application passes along with the job
+ * (see doc/reference/payload.md):
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
  *   byte 1  body format: 'm' for MessagePack, 'j' for JSON
@@ -9,6 +10,8 @@
  *
  * An empty header means version 1, MessagePack and no options. Unknown keys are ignored, and are
  * kept when a header is encoded again.
+ *
+ * A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_PAYLOAD_HEADER_H
 #define JOBQ_PAYLOAD_HEADER_H
@@ -24,16 +27,16 @@ typedef struct {
     jobq_slice key, value;
 } jobq__pair;
 
-/* Ties a job to its flow (jobqueue/flow.h). Decoded strings are NUL-terminated. */
+/* Ties a job to its flow, a batch or graph of jobs. Decoded strings are NUL-terminated. */
 typedef struct {
     jobq_slice id;   /* absent if the job is not in a flow */
     jobq_slice home; /* the queue that holds the flow's data */
     jobq_slice key;  /* absent unless the job is a member of a graph */
 } jobq__flow_link;
 
-/* The push options that are stored as one integer >= 0: X(key, option, member). The option has the
- * type integer, seconds, boolean or enumeration in the option table, and `member` is its field in
- * jobq__settings. A row adds has_OPTION and MEMBER to jobq__header, and the code that fills,
+/* The push options that are stored as one integer >= 0: X(key in the map, option name, field of
+ * jobq__settings). Durations, booleans and enumerations qualify too. The row for `timeout`, for
+ * example, adds has_timeout and timeout_ms to jobq__header, and generates the code that fills,
  * encodes, decodes and displays them. */
 #define JOBQ__HEADER_INTEGERS(X) \
     X("t", tries, tries)         \
@@ -59,13 +62,13 @@ typedef struct {
     JOBQ__HEADER_INTEGERS(JOBQ__HEADER_VALUE)
     int64_t retry_until_ms, expires_ms;
     int64_t extra_tries; /* one for each retry that a framework has asked for (jobq_job_revise) */
-    int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
+    int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX]; /* the delays, or base and cap if exponential */
     const jobq__pair *context;
     size_t context_count;
     jobq__flow_link flow;
     JOBQ__HEADER_STRINGS(JOBQ__HEADER_SLICE)
-    jobq_slice arguments; /* a copy of those of a large body (core/job/large_body.h), or absent */
-    jobq_slice unknown;   /* the encoded entries of a later version */
+    jobq_slice arguments; /* a large body's arguments, copied for job listings, or absent */
+    jobq_slice unknown;   /* the entries with unknown keys, still encoded */
     size_t unknown_count;
 } jobq__header;
 
@@ -75,7 +78,7 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h);
  * newer protocol version and JOBQ_EPAYLOAD for malformed input. On failure only the format is set,
  * provided that byte 1 is present. */
 int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
-/* Implements jobq_job_context and jobq_info_context. */
+/* Gets the i-th entry of the context, or returns false if there is none. */
 bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
                           const char **value, size_t *value_n);
 

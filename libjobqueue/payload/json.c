@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts bodies to and from JSON. A map becomes a JSON object unless it has a non-string key or
- * looks like a tagged value such as {"$bytes": ...}. Those maps are found in a first pass and
- * written as {"$map": [[key, value], ...]}.
+ * Converts encoded payloads to and from JSON. A map becomes a JSON object unless it has a
+ * non-string key or would be mistaken for the notation of a type that JSON lacks, such as
+ * {"$bytes": ...}. A first pass finds those maps, and the second writes them as
+ * {"$map": [[key, value], ...]}.
  */
 #include <math.h>
 
@@ -11,15 +12,16 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { PLAIN, AS_PAIRS, LIST };
+/* How a container is printed: {...}, {"$map": [...]} or [...]. */
+enum { AS_OBJECT, AS_PAIRS, AS_LIST };
 
-/* Both passes recurse, which the reader limits to JOBQ_MAX_DEPTH levels. It also keeps its first
- * error, so that is checked once after each pass. */
+/* Both passes recurse, to at most the JOBQ_MAX_DEPTH levels that the reader accepts. The reader
+ * repeats its first error on every later call, so only run_pass has to check for errors. */
 typedef struct {
     jobq_reader reader;
     jobq__buf out;
-    jobq__buf map_styles; /* one byte per map in order of opening: PLAIN or AS_PAIRS */
-    size_t next_map;
+    jobq__buf map_styles; /* one byte per map in order of opening: AS_OBJECT or AS_PAIRS */
+    size_t next_map;      /* the position of the second pass in map_styles */
 } json_printer;
 
 /* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
@@ -31,13 +33,14 @@ static bool needs_pairs(const jobq_token *map, const jobq_token *key)
             jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
 }
 
+/* Reads the rest of the value that begins with `token`, and appends the style of each map in it. */
 static void classify_value(json_printer *printer, const jobq_token *token)
 {
     const size_t map = printer->map_styles.n;
     jobq_token child;
 
     if (token->kind == JOBQ_MAP)
-        jobq__buf_addc(&printer->map_styles, PLAIN);
+        jobq__buf_addc(&printer->map_styles, AS_OBJECT);
     for (size_t i = 0;
          i < jobq__token_children(token) && jobq__reader_step(&printer->reader, &child) > 0; i++) {
         if (child.key && !printer->map_styles.failed && needs_pairs(token, &child))
@@ -79,11 +82,12 @@ static void add_container(json_printer *printer, const jobq_token *token)
 {
     static const struct {
         const char *open, *before_key, *before_value, *close;
-    } styles[] = {[PLAIN] = {"{", ",", ":", "}"},
+    } styles[] = {[AS_OBJECT] = {"{", ",", ":", "}"},
                   [AS_PAIRS] = {"{\"$map\":[[", "],[", ",", "]]}"},
-                  [LIST] = {"[", "", ",", "]"}};
-    const int style =
-        token->kind == JOBQ_LIST ? LIST : (unsigned char)printer->map_styles.p[printer->next_map++];
+                  [AS_LIST] = {"[", "", ",", "]"}};
+    const int style = token->kind == JOBQ_LIST
+                          ? AS_LIST
+                          : (unsigned char)printer->map_styles.p[printer->next_map++];
     jobq_token child;
 
     jobq__buf_adds(&printer->out, styles[style].open);
@@ -133,6 +137,8 @@ static void add_value(json_printer *printer, const jobq_token *token)
     }
 }
 
+/* Reads the payload from its start, and calls `visit` with its first token. Returns 0 or an error
+ * code. */
 static int run_pass(json_printer *printer, int format, const void *p, size_t n,
                     void (*visit)(json_printer *printer, const jobq_token *token))
 {
@@ -142,7 +148,7 @@ static int run_pass(json_printer *printer, int format, const void *p, size_t n,
     jobq_reader_open(&printer->reader, format, p, n);
     while ((rc = jobq__reader_step(&printer->reader, &token)) > 0)
         visit(printer, &token);
-    jobq__buf_text(&printer->out);
+    jobq__buf_text(&printer->out); /* adds the terminating NUL */
     return rc == 0 && (printer->out.failed || printer->map_styles.failed) ? jobq__error_nomem()
                                                                           : rc;
 }
@@ -201,6 +207,7 @@ static int write_token(jobq_writer *w, const jobq_token *token)
     }
 }
 
+/* Copies the value that begins with `first` to `w`, or skips it if `w` is NULL. */
 int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
 {
     jobq_token token;

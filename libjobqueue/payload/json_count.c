@@ -14,22 +14,25 @@
 enum { BRACKETS_MAX = 3 * JOBQ_MAX_DEPTH + 2 };
 
 typedef struct {
-    uint32_t bracket; /* index into the reader's counts */
+    uint32_t count_index; /* index into the reader's counts */
     uint32_t commas;
     bool has_value; /* the container is not empty */
     char closer;
 } bracket_frame;
 
+/* Returns the offset after the string whose opening quote is at `at`, or 0 if it is not closed. */
 size_t jobq__json_skip_string(const jobq_reader *r, size_t at)
 {
     for (at++; at < r->n; at++) {
         if (r->p[at] == '"')
             return at + 1;
-        at += r->p[at] == '\\';
+        if (r->p[at] == '\\')
+            at++;
     }
     return 0;
 }
 
+/* Pushes a container, and adds an entry to r->counts that close_bracket fills in. */
 static int open_bracket(jobq_reader *r, bracket_frame *stack, int *depth, size_t at)
 {
     static const uint32_t zero = 0;
@@ -39,7 +42,7 @@ static int open_bracket(jobq_reader *r, bracket_frame *stack, int *depth, size_t
     if (*depth == BRACKETS_MAX)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
                                  "more than 64 levels of nested lists and maps");
-    stack[*depth] = (bracket_frame){.bracket = (uint32_t)(r->counts.n / sizeof(uint32_t)),
+    stack[*depth] = (bracket_frame){.count_index = (uint32_t)(r->counts.n / sizeof(uint32_t)),
                                     .closer = r->p[at] == '{' ? '}' : ']'};
     ++*depth;
     jobq__buf_add(&r->counts, &zero, sizeof(zero));
@@ -54,12 +57,14 @@ static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth,
     if (!top || top->closer != r->p[at])
         return jobq__json_malformed(r, at, "unmatched closing bracket");
     count = top->commas + top->has_value;
-    memcpy(r->counts.p + top->bracket * sizeof(count), &count, sizeof(count));
+    memcpy(r->counts.p + top->count_index * sizeof(count), &count, sizeof(count));
     --*depth;
     return 0;
 }
 
-static int count_one(jobq_reader *r, bracket_frame *stack, int *depth, size_t *at)
+/* Consumes the character or whole string at *at, and updates the stack of open brackets. Returns 0
+ * or an error code. */
+static int scan_next(jobq_reader *r, bracket_frame *stack, int *depth, size_t *at)
 {
     char c = r->p[*at];
 
@@ -86,7 +91,7 @@ int jobq__json_count(jobq_reader *r)
     size_t at = 0;
 
     while (at < r->n && rc == 0)
-        rc = count_one(r, stack, &depth, &at);
+        rc = scan_next(r, stack, &depth, &at);
     if (rc == 0 && depth > 0)
         return jobq__json_truncated(r, "a list or object is not closed");
     return rc;

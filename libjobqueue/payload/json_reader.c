@@ -24,7 +24,9 @@ static char peek(jobq_reader *reader)
     return (char)(reader->at < reader->n && !reader->code ? reader->p[reader->at] : '\0');
 }
 
-static uint32_t next_count(jobq_reader *reader)
+/* Returns the length that json_count.c found for the container that is being opened. Call this
+ * exactly once for each opening bracket, because the lengths are stored in that order. */
+static uint32_t take_container_length(jobq_reader *reader)
 {
     uint32_t count;
 
@@ -46,7 +48,7 @@ static bool expect(jobq_reader *reader, char c, const char *message)
     return !reader->code;
 }
 
-/* Unescapes r->p[from .. to) and appends it to `buf`. */
+/* Unescapes reader->p[from .. to) and appends it to `buf`. */
 static int decode_string(jobq_reader *reader, jobq__buf *buf, size_t from, size_t to)
 {
     while (from < to) {
@@ -66,8 +68,9 @@ static int decode_string(jobq_reader *reader, jobq__buf *buf, size_t from, size_
     return buf->failed ? jobq__reader_nomem(reader) : 0;
 }
 
-/* Reads a string literal into `t`, decoded into `buf` if it has escapes. Returns where its text is:
- * JOBQ__KEY_INPUT or JOBQ__KEY_DECODED, or an error code. */
+/* Reads a string literal into `t`. Without escapes, `t` points into the input and the result is
+ * JOBQ__KEY_INPUT. With escapes, the text is appended to `buf` and the result is JOBQ__KEY_DECODED.
+ * A negative result is an error code. `message` is the error for a value that is not a string. */
 static int read_string(jobq_reader *reader, jobq__buf *buf, jobq_token *t, const char *message)
 {
     const size_t start = buf->n;
@@ -146,6 +149,8 @@ static int parse_number(jobq_reader *reader, jobq_token *t)
 
 /* ---- tagged values: objects with one special key --------------------------------------------- */
 
+/* Converts "NaN", "Infinity" or "-Infinity", which differ in length. Returns false for other
+ * text. */
 static bool decode_double(const char *p, size_t n, double *out)
 {
     if (n == strlen("NaN"))
@@ -155,6 +160,7 @@ static bool decode_double(const char *p, size_t n, double *out)
     return jobq__str_list_contains("NaN Infinity -Infinity", p, n);
 }
 
+/* Parses the string and the closing brace after the key "$time", "$double" or "$bytes". */
 static void parse_tagged_string(jobq_reader *reader, jobq_token *t, int tag)
 {
     const size_t at = reader->at;
@@ -180,7 +186,7 @@ static void parse_tagged_string(jobq_reader *reader, jobq_token *t, int tag)
                                  "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
     } else if (text != reader->scratch.p && !jobq__buf_reserve(&reader->scratch, n + 1)) {
         jobq__reader_nomem(reader);
-    } else { /* a text that had escapes is decoded in place */
+    } else { /* "$bytes" is decoded into scratch, in place if the text is already there */
         t->kind = JOBQ_BYTES;
         t->as.text.p = reader->scratch.p;
         if (!jobq__base64_decode(reader->scratch.p, text, n, &t->as.text.n))
@@ -197,16 +203,18 @@ static void enter_container(jobq_reader *reader, jobq_token *t, int frame, uint3
     jobq__reader_enter(reader, frame, count, at);
 }
 
+/* Parses the object whose brace is at `at`. If it has only one key, that is read ahead to find out
+ * whether the object is a tagged value. */
 static void parse_object(jobq_reader *reader, jobq_token *t, size_t at)
 {
-    const uint32_t count = next_count(reader);
+    const uint32_t count = take_container_length(reader);
     int tag = JOBQ__JSON_TAG_NONE;
 
     if (count == 1 &&
         read_string(reader, &reader->scratch, t, "an object's key must be a string") >= 0)
         tag = jobq__json_tag(t->as.text.p, t->as.text.n);
     if (tag == JOBQ__JSON_TAG_NONE) {
-        reader->at = at + 1;
+        reader->at = at + 1; /* an ordinary map: go back to its first key */
         enter_container(reader, t, JOBQ__FRAME_MAP, count, at);
         return;
     }
@@ -214,7 +222,7 @@ static void parse_object(jobq_reader *reader, jobq_token *t, size_t at)
     if (tag != JOBQ__JSON_TAG_MAP)
         parse_tagged_string(reader, t, tag);
     else if (expect(reader, '[', "\"$map\" needs a list of [key, value] pairs"))
-        enter_container(reader, t, JOBQ__FRAME_PAIRS, next_count(reader), at);
+        enter_container(reader, t, JOBQ__FRAME_PAIRS, take_container_length(reader), at);
 }
 
 static void parse_value(jobq_reader *reader, jobq_token *t)
@@ -226,7 +234,7 @@ static void parse_value(jobq_reader *reader, jobq_token *t)
     else if (c == '{')
         parse_object(reader, t, reader->at++);
     else if (c == '[')
-        enter_container(reader, t, JOBQ__FRAME_LIST, next_count(reader), reader->at++);
+        enter_container(reader, t, JOBQ__FRAME_LIST, take_container_length(reader), reader->at++);
     else if (c == '"')
         read_string(reader, &reader->scratch, t, "");
     else if (c == '-' || jobq__is_digit(c))
@@ -239,6 +247,8 @@ static void parse_value(jobq_reader *reader, jobq_token *t)
 
 static const char wrong_pair[] = "a \"$map\" pair must have exactly a key and a value";
 
+/* Parses a map key with the punctuation before it, and rejects a duplicate. In a "$map", that
+ * punctuation closes the previous pair and opens the next. */
 static void parse_key(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
 {
     const bool is_pair = f->kind == JOBQ__FRAME_PAIRS;
@@ -252,7 +262,7 @@ static void parse_key(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
     if (f->begun)
         expect(reader, ',', "a ',' is missing between two values");
     if (is_pair && expect(reader, '[', "\"$map\" needs a list of [key, value] pairs") &&
-        next_count(reader) != 2)
+        take_container_length(reader) != 2)
         jobq__json_malformed(reader, reader->at - 1, wrong_pair);
     first = peek(reader);
     at = reader->at;
@@ -260,11 +270,13 @@ static void parse_key(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
         parse_value(reader, t); /* jobq__reader_key accepts only an integer */
     else
         base = read_string(reader, &reader->decoded_keys, t, "an object's key must be a string");
+    /* The duplicate check needs the offset of the key's text, which is either in decoded_keys, or
+     * in the input after the opening quote. */
     if (!reader->code)
         jobq__reader_key(reader, t, base, base == JOBQ__KEY_DECODED ? decoded_at : at + 1, at);
 }
 
-static void parse_item(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
+static void parse_separator_and_value(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
 {
     if (f->kind == JOBQ__FRAME_MAP)
         expect(reader, ':', "a ':' is missing after an object's key");
@@ -283,7 +295,7 @@ static void leave_container(jobq_reader *reader, const jobq__frame *f)
     jobq__reader_leave(reader);
 }
 
-static int finish(jobq_reader *reader)
+static int expect_end(jobq_reader *reader)
 {
     peek(reader);
     if (reader->at < reader->n)
@@ -292,16 +304,18 @@ static int finish(jobq_reader *reader)
     return reader->code;
 }
 
-static void next_inside(jobq_reader *reader, jobq__frame *f, jobq_token *t)
+static void parse_next_in_container(jobq_reader *reader, jobq__frame *f, jobq_token *t)
 {
     if (jobq__frame_wants_key(f))
         parse_key(reader, f, t);
     else
-        parse_item(reader, f, t);
+        parse_separator_and_value(reader, f, t);
     f->left--;
     f->begun = true;
 }
 
+/* Returns 1 with the next token, 0 at the end, or an error code. The first call also runs the
+ * counting pass. */
 int jobq__json_next(jobq_reader *reader, jobq_token *token)
 {
     jobq_token t = {0};
@@ -310,9 +324,9 @@ int jobq__json_next(jobq_reader *reader, jobq_token *token)
     while (reader->depth && reader->frames[reader->depth - 1].left == 0)
         leave_container(reader, &reader->frames[reader->depth - 1]);
     if (reader->depth)
-        next_inside(reader, &reader->frames[reader->depth - 1], &t);
+        parse_next_in_container(reader, &reader->frames[reader->depth - 1], &t);
     else if (reader->begun)
-        return finish(reader);
+        return expect_end(reader);
     else if (jobq__json_count(reader) == 0)
         parse_value(reader, &t);
     if (reader->code)

@@ -22,7 +22,8 @@ static inline bool jobq__json_is_space(char c)
     return c == ' ' || c == '\n' || c == '\t' || c == '\r';
 }
 
-/* Fills r->counts. Fails if brackets do not match. */
+/* Stores the length of each list and object in r->counts. Returns 0, or an error code if brackets
+ * do not match. */
 int jobq__json_count(jobq_reader *r);
 /* Returns the offset after the string literal starting at `at`, or 0 if it is unterminated. */
 size_t jobq__json_skip_string(const jobq_reader *r, size_t at);

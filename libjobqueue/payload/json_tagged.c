@@ -14,6 +14,7 @@
 
 enum { YEAR_DIGITS = 12, MAX_ZONE_BYTES = 64 };
 
+/* Reads four digits, or a sign and up to YEAR_DIGITS digits. */
 static int64_t scan_year(jobq__scanner *in)
 {
     const char sign = jobq__scan_accept(in, "+-");
@@ -21,6 +22,7 @@ static int64_t scan_year(jobq__scanner *in)
     return jobq__scan_number(in, 4, sign ? YEAR_DIGITS : 4) * (sign == '-' ? -1 : 1);
 }
 
+/* Reads an optional fraction of a second, and returns it in nanoseconds. */
 static uint32_t scan_fraction(jobq__scanner *in)
 {
     const char *from;
@@ -35,6 +37,7 @@ static uint32_t scan_fraction(jobq__scanner *in)
     return in->failed ? 0 : (uint32_t)value;
 }
 
+/* Reads "Z" or an offset such as "+01:00", and returns the seconds ahead of UTC. */
 static int32_t scan_offset(jobq__scanner *in)
 {
     char sign = jobq__scan_expect(in, "Zz+-");
@@ -50,6 +53,7 @@ static int32_t scan_offset(jobq__scanner *in)
     return (int32_t)(hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
 }
 
+/* Reads an optional zone name in brackets, such as "[Europe/Berlin]" (RFC 9557). */
 static void scan_zone(jobq__scanner *in, jobq_timestamp *time)
 {
     if (!jobq__scan_accept(in, "["))
@@ -63,6 +67,7 @@ static void scan_zone(jobq__scanner *in, jobq_timestamp *time)
 /* Computes days * JOBQ__DAY_SECONDS + rest without intermediate overflow. False if out of range. */
 static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 {
+    /* Near INT64_MIN, the product alone can overflow although the sum fits. */
     if (days < 0) {
         days++;
         rest -= JOBQ__DAY_SECONDS;
@@ -121,7 +126,8 @@ static void add_zone(jobq__buf *out, const jobq_timestamp *time)
 
 void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time)
 {
-    /* Adding the offset to all the seconds could overflow. */
+    /* Split the local time into days and the seconds since midnight (`rest`). The offset is added
+     * only to the remainder, because adding it to time->seconds could overflow. */
     const int64_t local = time->seconds % JOBQ__DAY_SECONDS + time->offset;
     const int64_t rest = (local % JOBQ__DAY_SECONDS + JOBQ__DAY_SECONDS) % JOBQ__DAY_SECONDS;
     const int64_t days = time->seconds / JOBQ__DAY_SECONDS + (local - rest) / JOBQ__DAY_SECONDS;
@@ -158,11 +164,12 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
         if (!digit)
             return false;
         bits = bits << 6 | (uint32_t)(digit - alphabet);
+        /* In a group of four digits, each one after the first completes a byte. */
         if (i % 4)
             out[used++] = (char)(bits >> (6 - 2 * (i % 4)));
     }
     if (padding && (bits & (padding == 1 ? 3u : 15u)))
-        return false; /* non-canonical encoding */
+        return false; /* the unused bits of the last digit must be 0 */
     *n_out = used;
     return true;
 }

@@ -12,6 +12,7 @@
 
 #include "util/str.h"
 
+/* The keys that mark a type that JSON lacks, as in {"$bytes": "AA=="}. */
 static const char *const tags[] = {[JOBQ__JSON_TAG_BYTES] = "$bytes",
                                    [JOBQ__JSON_TAG_TIME] = "$time",
                                    [JOBQ__JSON_TAG_DOUBLE] = "$double",
@@ -29,7 +30,8 @@ int jobq__json_tag(const char *key, size_t n)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-/* Counts digits where at least one is required. Sets *truncated at the end of the input. */
+/* Returns the number of leading digits. If there are none, *truncated tells whether that is because
+ * the input has ended. */
 static size_t require_digits(const char *p, size_t n, bool *truncated)
 {
     size_t len = 0;
@@ -91,7 +93,8 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
     return true;
 }
 
-/* Adds digits until the text reads back as the same value. */
+/* Appends the number with just enough digits to read back as the same value. It always gets a
+ * fraction, so that it is not read as an integer, and a plain exponent: 1e+20 becomes 1.0e20. */
 void jobq__json_add_double(jobq__buf *out, double value)
 {
     int digits = fabs(value) < DBL_MIN ? 1 : DBL_DIG; /* subnormals have fewer significant digits */
@@ -109,21 +112,24 @@ void jobq__json_add_double(jobq__buf *out, double value)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
+/* Writes the first character at `p` as it appears in a JSON string, and returns the bytes consumed.
+ * Beyond what JSON requires, it escapes the control characters that terminals interpret and the
+ * line separators of JavaScript. An invalid byte becomes U+FFFD. */
 size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZE])
 {
-    static const char named[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
     const unsigned char *s = (const unsigned char *)p;
     const size_t length = jobq__utf8_step(p, n);
-    const char *name = memchr(named, *p, sizeof(named) - 1);
+    const char *found = memchr(special, *p, sizeof(special) - 1);
 
     memset(out, 0, JOBQ__JSON_ESCAPE_SIZE);
     if (length == 0)
         snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\ufffd");
-    else if (name)
-        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\%c", letters[name - named]);
+    else if (found)
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\%c", letters[found - special]);
     else if (s[0] < 0x20 || s[0] == 0x7f || (s[0] == 0xc2 && s[1] < 0xa0)) /* C0, DEL and C1 */
         snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u%04x", s[length - 1]);
-    else if (s[0] == 0xe2 && s[1] == 0x80 && (s[2] | 1) == 0xa9) /* JavaScript line breaks */
+    else if (s[0] == 0xe2 && s[1] == 0x80 && (s[2] | 1) == 0xa9) /* U+2028 and U+2029 */
         snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u20%02x", s[2] & 0x3fu);
     else
         memcpy(out, p, length);
@@ -144,7 +150,7 @@ void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit
 }
 
 /* Parses "uXXXX". Returns -1 if it is invalid. */
-static long hex4(const char *p, size_t n)
+static long parse_unicode_escape(const char *p, size_t n)
 {
     long value = 0;
 
@@ -182,14 +188,14 @@ size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)
     }
     /* A \uXXXX escape has 6 bytes. A character above U+FFFF takes two: a high surrogate (D800 to
      * DBFF) and then a low one (DC00 to DFFF). */
-    high = hex4(p + 1, n - 1);
+    high = parse_unicode_escape(p + 1, n - 1);
     if (high < 0 || (high >= 0xdc00 && high <= 0xdfff))
         return 0;
     if (high < 0xd800 || high > 0xdfff) {
         add_utf8(out, high);
         return 6;
     }
-    low = n >= 12 && p[6] == '\\' ? hex4(p + 7, n - 7) : -1;
+    low = n >= 12 && p[6] == '\\' ? parse_unicode_escape(p + 7, n - 7) : -1;
     if (low < 0xdc00 || low > 0xdfff)
         return 0;
     add_utf8(out, 0x10000 + ((high - 0xd800) << 10 | (low - 0xdc00)));

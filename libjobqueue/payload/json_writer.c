@@ -30,7 +30,8 @@ static void put_string(FILE *out, const char *p, size_t n)
     fputc('"', out);
 }
 
-/* Returns false if the value is to be discarded. */
+/* Writes what precedes a value: a comma if needed, and the key unless it is NULL. The first key
+ * also opens the outermost object. Returns false if the writer has no output stream. */
 static bool begin_value(jobq__json *j, const char *key)
 {
     if (!j->out)
@@ -110,6 +111,7 @@ void jobq__json_null(jobq__json *j, const char *key)
     jobq__json_raw(j, key, "null", strlen("null"));
 }
 
+/* A limit of 0 means unlimited, and is written as null. */
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
 {
     if (value)
@@ -118,6 +120,7 @@ void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
         jobq__json_null(j, key);
 }
 
+/* A negative duration means that there is none, and is written as null. */
 void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms)
 {
     if (ms >= 0)
@@ -126,6 +129,7 @@ void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms)
         jobq__json_null(j, key);
 }
 
+/* A time of 0 or less means that there is none, and is written as null. */
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
 {
     time_t seconds = (time_t)(at_ms / 1000);
@@ -145,7 +149,9 @@ void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
         fwrite(p, 1, n, j->out);
 }
 
-static void put_value(jobq__json *j, const jobq_field *field)
+/* Writes a field that holds encoded application data, whose format is in field->integer. Data that
+ * cannot be decoded becomes null. The reason goes into a second member, named field->error_name. */
+static void put_payload_field(jobq__json *j, const jobq_field *field)
 {
     const char *error = field->error;
     char *text = NULL;
@@ -181,7 +187,7 @@ void jobq__json_field(void *j, const jobq_field *field)
         jobq__json_string_n(j, field->name, field->string, field->length);
         break;
     case JOBQ_FIELD_VALUE:
-        put_value(j, field);
+        put_payload_field(j, field);
         break;
     case JOBQ_FIELD_BOOL:
         jobq__json_bool(j, field->name, field->integer);

@@ -17,10 +17,10 @@ typedef struct {
     const char *hidden_fields;
 } jobq__json;
 
-/* Opens the outermost object, which otherwise begins with its first member. In the functions below,
- * the key is NULL inside a list. */
+/* Returns a writer that has opened the outermost object. A writer initialized as {.out = file}
+ * opens it when the first key is written. In the functions below, the key is NULL inside a list. */
 jobq__json jobq__json_begin(FILE *out);
-/* Closes the outermost object if it is open and its last member is complete. */
+/* Closes the outermost object. Does nothing if it is not open, or a nested container still is. */
 void jobq__json_end(jobq__json *j);
 void jobq__json_open(jobq__json *j, const char *key, char bracket); /* '{' or '[' */
 void jobq__json_close(jobq__json *j, char bracket); /* '}' or ']'; the root adds a newline */
@@ -33,7 +33,8 @@ void jobq__json_bool(jobq__json *j, const char *key, bool value);
 /* Writes milliseconds as seconds, or null if negative. */
 void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms);
 void jobq__json_null(jobq__json *j, const char *key);
-/* Writes one field of a library record. JOBQ__JSON_FIELDS(j) is a visitor that writes them all. */
+/* Writes one field of a job, worker or similar object (jobqueue/sys/fields.h). JOBQ__JSON_FIELDS(j)
+ * is a visitor that writes them all. */
 void jobq__json_field(void *j, const jobq_field *field);
 #define JOBQ__JSON_FIELDS(j) (&(const jobq_field_visitor){jobq__json_field, (j)})
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null for 0 */

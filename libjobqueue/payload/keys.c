@@ -16,10 +16,11 @@
 #include "util/alloc.h"
 #include "util/rng.h"
 
-/* The low bits of a tag hold the key's type. The remaining bits hold a string's length. */
+/* The low TAG_BITS of jobq__key.tag hold one of these types. The remaining bits hold a string's
+ * length. */
 enum {
-    TAG_INPUT = JOBQ__KEY_INPUT,
-    TAG_DECODED = JOBQ__KEY_DECODED,
+    TAG_INPUT = JOBQ__KEY_INPUT,     /* 0: a string in the input */
+    TAG_DECODED = JOBQ__KEY_DECODED, /* 1: a string in the buffer of unescaped JSON keys */
     TAG_INT = 2,
     TAG_UINT = 3,
     TAG_BITS = 2
@@ -151,9 +152,10 @@ static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
     return sip_hash(keys->seed, (const char *)&key, sizeof(key));
 }
 
-/* ---- the index of a large map ---------------------------------------------------------------- */
+/* ---- the hash table of a large map ----------------------------------------------------------- */
 
-/* The slot that holds an equal key, or the free one where it belongs. */
+/* Returns the slot of the map's hash table that holds an equal key, or the free one where the key
+ * belongs. A free slot is 0. Any other is the position of its key in the map, counted from 1. */
 static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     size_t mask = map->index_size - 1;
@@ -165,7 +167,9 @@ static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__ke
     return &slots[i];
 }
 
-static bool build_index(jobq__keys *keys, jobq__map_keys *map)
+/* Creates the innermost map's hash table or doubles its size, and inserts all of the map's keys.
+ * Returns false if out of memory. */
+static bool grow_hash_table(jobq__keys *keys, jobq__map_keys *map)
 {
     size_t size = map->index_size ? map->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
 
@@ -183,6 +187,7 @@ static bool build_index(jobq__keys *keys, jobq__map_keys *map)
     return true;
 }
 
+/* Makes room on the stack for one more key. Returns false if out of memory. */
 static bool reserve_key(jobq__keys *keys)
 {
     jobq__key *grown;
@@ -200,7 +205,7 @@ static bool reserve_key(jobq__keys *keys)
     return true;
 }
 
-static bool find_linear(const jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
+static bool contains_linear(const jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     for (size_t i = map->first; i < keys->count; i++)
         if (same_key(keys, keys->keys[i], key))
@@ -215,6 +220,7 @@ void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
     map->index_size = 0;
 }
 
+/* Returns 0 if the key was added, 1 if the map already has it, or JOBQ_ENOMEM. */
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *token, int base,
                    size_t offset)
 {
@@ -224,11 +230,12 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
 
     if (!reserve_key(keys))
         return JOBQ_ENOMEM;
-    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->index_size && !build_index(keys, map))
+    /* The hash table of a large map is kept at most half full. */
+    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->index_size && !grow_hash_table(keys, map))
         return JOBQ_ENOMEM;
     if (map->index_size)
         slot = find_slot(keys, map, key);
-    if (slot ? *slot != 0 : find_linear(keys, map, key))
+    if (slot ? *slot != 0 : contains_linear(keys, map, key))
         return 1;
     if (slot)
         *slot = (uint32_t)(n + 1);

@@ -28,15 +28,16 @@ typedef struct {
 
 /* One open map's part of the stacks. */
 typedef struct {
-    size_t first;      /* its keys: keys[first] .. keys[count - 1] */
-    size_t index_at;   /* its index: index_size slots from this byte offset */
-    size_t index_size; /* 0 while linear search is used */
+    size_t first;      /* the position of its first key in jobq__keys.keys */
+    size_t index_at;   /* the byte offset of its hash table in jobq__keys.slots */
+    size_t index_size; /* the number of slots in that table; 0 during linear search */
 } jobq__map_keys;
 
 typedef struct {
     jobq__key *keys; /* inline_keys or a heap array */
     size_t count, cap;
-    jobq__buf slots; /* of uint32_t: position in the map's keys + 1, 0 = free */
+    /* The hash tables. A slot is a uint32_t: a key's position in its map, from 1, or 0 if free. */
+    jobq__buf slots;
     const char *bases[2];
     uint64_t seed[2];
     bool seeded;

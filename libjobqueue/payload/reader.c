@@ -3,6 +3,10 @@
  * The MessagePack reader, and code shared with the JSON reader. Input is untrusted: lengths are
  * checked before use, and open containers cannot declare more values than there are bytes left. The
  * reader does not recurse and never allocates based on a declared size.
+ *
+ * Each call yields one token: a scalar, or the start of a list or map with its length. A frame is a
+ * list or map that is still open. A parameter named `at` is the offset at which the current value
+ * began, for error messages.
  */
 #include "payload/reader.h"
 
@@ -13,12 +17,13 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { KEEP_BYTES = 64 * 1024 };
+enum { KEEP_BYTES = 64 * 1024 }; /* larger buffers are freed when the reader is reused */
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void jobq__reader_init(jobq_reader *reader)
 {
+    /* The members from `keys` on are large, and are written before they are read. */
     memset(reader, 0, offsetof(jobq_reader, keys));
     jobq__keys_init(&reader->keys);
 }
@@ -75,7 +80,7 @@ void jobq_reader_open(jobq_reader *reader, int format, const void *p, size_t n)
     reader->begun = false;
     reader->problem = JOBQ_PROBLEM_NONE;
     reader->message = NULL;
-    reader->pending = 1;
+    reader->pending = 1; /* the number of values still expected: so far, the root */
 }
 
 jobq_problem jobq_reader_problem(const jobq_reader *reader)
@@ -85,6 +90,7 @@ jobq_problem jobq_reader_problem(const jobq_reader *reader)
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
+/* Sets the thread's last error from the reader's, and returns its code. */
 static int report_error(const jobq_reader *reader)
 {
     static const char *const names[] = {
@@ -134,6 +140,8 @@ static int malformed(jobq_reader *reader, size_t at, const char *message)
 
 /* ---- containers and keys --------------------------------------------------------------------- */
 
+/* Opens a frame for a list of `count` values or a map of `count` pairs. Returns 0 or an error
+ * code. */
 int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t at)
 {
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
@@ -163,6 +171,8 @@ void jobq__reader_leave(jobq_reader *reader)
     reader->decoded_keys.n = frame->decoded_keys;
 }
 
+/* Adds a key to the innermost map, and fails if it is a duplicate or has the wrong type. A string
+ * key's text is at `offset` in the buffer that `base` selects (JOBQ__KEY_*). */
 int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offset, size_t at)
 {
     jobq__frame *frame = &reader->frames[reader->depth - 1];
@@ -183,6 +193,11 @@ int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offs
 }
 
 /* ---- msgpack --------------------------------------------------------------------------------- */
+
+enum { EXT_TIMESTAMP = -1 };
+
+/* The parse_* functions return 0 for a scalar, CONTAINER_START, or a negative error code. */
+enum { CONTAINER_START = 1 };
 
 enum {
     OP_NIL,
@@ -267,7 +282,8 @@ static int parse_string(jobq_reader *reader, jobq_token *t, jobq_kind kind, uint
     return 0;
 }
 
-/* Parses an extension, which must be a timestamp. r->at is the offset of the type byte. */
+/* Parses an extension, which is a type byte and n bytes of data. It must be MessagePack's own
+ * timestamp, or this library's timestamp with a time zone. */
 static int parse_ext(jobq_reader *reader, jobq_token *t, uint64_t n, size_t at)
 {
     const char *p = reader->p + reader->at + 1;
@@ -281,7 +297,7 @@ static int parse_ext(jobq_reader *reader, jobq_token *t, uint64_t n, size_t at)
         return jobq__rfc3339_parse(p, (size_t)n, &t->as.time)
                    ? 0
                    : malformed(reader, at, "a timestamp with a time zone is invalid");
-    if ((signed char)p[-1] != -1)
+    if ((signed char)p[-1] != EXT_TIMESTAMP)
         return malformed(reader, at, "unsupported extension type (only -1 and 1 are allowed)");
 
     /* The three layouts of MessagePack's timestamp extension. */
@@ -307,10 +323,10 @@ static int parse_container(jobq_reader *reader, jobq_token *t, jobq_kind kind, u
     t->kind = kind;
     t->as.count = (size_t)count;
     reader->pending--;
-    return 1; /* the caller enters it, once the token is accepted */
+    return CONTAINER_START; /* accept_value opens its frame */
 }
 
-/* A value whose first byte is one of c0 to df. */
+/* Parses a value whose format byte is in the table `formats`. */
 static int parse_typed(jobq_reader *reader, jobq_token *t, unsigned format_byte, size_t at)
 {
     unsigned op = formats[format_byte - 0xc0].op;
@@ -355,7 +371,6 @@ static int parse_typed(jobq_reader *reader, jobq_token *t, unsigned format_byte,
     }
 }
 
-/* Returns 0 for a scalar, 1 for the start of a container, or an error code. */
 static inline int parse_value(jobq_reader *reader, jobq_token *t)
 {
     size_t at = reader->at;
@@ -378,6 +393,8 @@ static inline int parse_value(jobq_reader *reader, jobq_token *t)
     return parse_typed(reader, t, format_byte, at);
 }
 
+/* Reads one token and advances *input, without checking UTF-8 or the structure. Returns false if
+ * there is no valid token, and leaves the thread's error unchanged. */
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
 {
     jobq_reader reader; /* parse_value uses only these fields */
@@ -385,13 +402,16 @@ bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
     reader.p = input->p;
     reader.n = input->n;
     reader.at = reader.pending = 0;
-    reader.code = JOBQ_EPAYLOAD; /* a reader that has failed does not set the last error again */
+    /* Only a reader's first error is reported, so starting with one suppresses all reports. */
+    reader.code = JOBQ_EPAYLOAD;
     if (parse_value(&reader, token) < 0)
         return false;
     *input = (jobq_slice){reader.p + reader.at, reader.n - reader.at};
     return true;
 }
 
+/* Validates a parsed token and counts it towards the enclosing container. If the token starts a
+ * container, this opens its frame. Returns 0 or an error code. */
 static int accept_value(jobq_reader *reader, jobq_token *t, bool container, size_t at)
 {
     jobq__frame *frame = reader->depth ? &reader->frames[reader->depth - 1] : NULL;
@@ -414,6 +434,7 @@ static int accept_value(jobq_reader *reader, jobq_token *t, bool container, size
     return 0;
 }
 
+/* Returns 1 with the next token, 0 at the end of the payload, or an error code. */
 static int next_msgpack(jobq_reader *reader, jobq_token *token)
 {
     jobq_token t = {0};
@@ -429,7 +450,7 @@ static int next_msgpack(jobq_reader *reader, jobq_token *token)
                                                    "unexpected bytes after the value");
     rc = parse_value(reader, &t);
     if (rc >= 0)
-        rc = accept_value(reader, &t, /* container */ rc, at);
+        rc = accept_value(reader, &t, rc == CONTAINER_START, at);
     if (rc < 0)
         return rc;
     reader->begun = true;

@@ -2,6 +2,9 @@
  *
  * Reader state shared by MessagePack and JSON. A reader may be allocated on the stack, but must not
  * be moved, because it contains a pointer into itself.
+ *
+ * A reader turns an encoded payload into tokens. A token is a scalar, or the start of a list or map
+ * with its length. A parameter named `at` is the input offset to report in an error.
  */
 #ifndef JOBQ_PAYLOAD_READER_H
 #define JOBQ_PAYLOAD_READER_H
@@ -26,7 +29,7 @@ struct jobq_reader {
     const char *p;
     size_t n, at; /* the input's length, and the offset of the next byte */
     int format, depth;
-    int outer_levels; /* 1 if the root is an envelope that does not count towards the depth */
+    int outer_levels; /* 1 if the payload is wrapped in an object, to allow one more level */
     bool begun;       /* the root value has been started */
     int code;         /* first error, returned by all later calls */
     jobq_problem problem;
@@ -43,7 +46,8 @@ struct jobq_reader {
 
 void jobq__reader_init(jobq_reader *r);
 void jobq__reader_fini(jobq_reader *r);
-/* jobq_reader_next without clearing the thread's error record. */
+/* Returns 1 with the next token, 0 at the end, or an error code. Unlike jobq_reader_next, it does
+ * not clear the thread's last error. */
 int jobq__reader_step(jobq_reader *r, jobq_token *token);
 
 /* Reads the rest of the value that begins with `first`, and writes the whole value to `w` unless
@@ -59,7 +63,8 @@ static inline bool jobq__frame_wants_key(const jobq__frame *f)
 {
     return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
 }
-/* Checks that the key has a valid type and is not a duplicate, then sets key->key. */
+/* Checks that the key has a valid type and is not a duplicate, then marks the token as a key. A
+ * string's text is at `offset` in the buffer that `base` selects (JOBQ__KEY_*). */
 int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
 
 /* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
@@ -73,6 +78,7 @@ static inline size_t jobq__token_children(const jobq_token *t)
  * input and faster than a reader, because it checks neither UTF-8 nor the structure. */
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token);
 
+/* Implements jobq__reader_step for JSON. */
 int jobq__json_next(jobq_reader *r, jobq_token *token);
 
 #endif

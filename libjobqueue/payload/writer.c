@@ -2,6 +2,9 @@
  *
  * The streaming payload writer. It validates structure and size, and uses msgpack-c to produce the
  * shortest encoding.
+ *
+ * A list or map is written as its length followed by its contents, and closes when it is full.
+ * After the first error, every call returns that error again.
  */
 
 #include <msgpack.h>
@@ -21,10 +24,10 @@ typedef struct {
 
 struct jobq_writer {
     jobq__buf out;
-    size_t max;
-    int code; /* first error, returned by all later calls */
+    size_t max; /* the size limit, in bytes */
+    int code;   /* first error, returned by all later calls */
     int depth;
-    bool begun;
+    bool begun; /* the top-level value has been started */
     msgpack_packer packer;
     open_container open[JOBQ_MAX_DEPTH];
     struct jobq_error error; /* details of the first error */
@@ -47,6 +50,8 @@ static int fail_size(jobq_writer *w)
     return save_error(w, jobq__error_set(JOBQ_ELIMIT, "payload: more than %zu bytes", w->max));
 }
 
+/* msgpack-c's output callback. It stores a failure in w->code, so the callers of msgpack_pack_*
+ * need not check their result. */
 static int append(void *data, const char *p, size_t n)
 {
     jobq_writer *w = data;
@@ -100,6 +105,7 @@ static void close_completed(jobq_writer *w)
         w->depth--;
 }
 
+/* Whether a type may be the key of a map. */
 enum { KEY_OR_VALUE, VALUE_ONLY };
 
 /* Checks that a value is allowed here and counts it towards the innermost container. */
@@ -228,6 +234,8 @@ int jobq_writer_map(jobq_writer *w, size_t n)
     return w->code;
 }
 
+/* MessagePack's timestamp has no time zone, so this writes RFC 3339 text in an extension type. The
+ * text is parsed back to make sure that a reader will accept it. */
 static void write_zoned_time(jobq_writer *w, const jobq_timestamp *time)
 {
     jobq__buf text = {0};

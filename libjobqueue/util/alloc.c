@@ -7,32 +7,34 @@
 #include <stdlib.h>
 #include <string.h>
 
-static _Thread_local int64_t allocation_count, fail_at;
-static _Thread_local int fail_sticky;
+static _Thread_local int64_t allocation_count;
+static _Thread_local int64_t failure_countdown; /* 1: the next allocation fails; 0: none does */
+static _Thread_local int fail_sticky; /* the countdown stays at 1, so all later ones fail */
 
-static int should_fail(void)
+/* Counts an allocation, and returns whether a test wants it to fail. */
+static int count_and_check_failure(void)
 {
-    const int is_due = fail_at == 1;
+    const int is_due = failure_countdown == 1;
 
     allocation_count++;
-    if (fail_at > 0 && !(is_due && fail_sticky))
-        fail_at--;
+    if (failure_countdown > 0 && !(is_due && fail_sticky))
+        failure_countdown--;
     return is_due;
 }
 
 void *jobq__alloc(size_t n)
 {
-    return should_fail() ? NULL : malloc(n ? n : 1);
+    return count_and_check_failure() ? NULL : malloc(n ? n : 1);
 }
 
 void *jobq__zalloc(size_t n)
 {
-    return should_fail() ? NULL : calloc(1, n ? n : 1);
+    return count_and_check_failure() ? NULL : calloc(1, n ? n : 1);
 }
 
 void *jobq__realloc(void *p, size_t n)
 {
-    return should_fail() ? NULL : realloc(p, n ? n : 1);
+    return count_and_check_failure() ? NULL : realloc(p, n ? n : 1);
 }
 
 void *jobq__memdup(const void *p, size_t n)
@@ -59,7 +61,7 @@ void jobq__free(void *p)
 
 void jobq__alloc_fail_at(int64_t n, int sticky)
 {
-    fail_at = n;
+    failure_countdown = n;
     fail_sticky = sticky;
 }
 

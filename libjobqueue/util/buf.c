@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Growing buffers and arenas.
+ * Growable byte buffers and arenas. An arena hands out zeroed memory from a list of chunks, and
+ * frees all of it at once.
  */
 #include "util/buf.h"
 
@@ -21,8 +22,9 @@ enum { ARENA_RED_ZONE = 16 };
 enum { ARENA_RED_ZONE = 0 };
 #endif
 
-/* The first chunk is small because every message has its own arena. */
-enum { ARENA_FIRST = 512, ARENA_CHUNK = 16 * 1024 };
+/* Chunks grow from the first size to the full size. Only a single larger allocation gets a larger
+ * one. The first is small because every job has its own arena. */
+enum { FIRST_CHUNK_SIZE = 512, FULL_CHUNK_SIZE = 16 * 1024 };
 
 bool jobq__buf_reserve(jobq__buf *b, size_t more)
 {
@@ -107,10 +109,10 @@ struct jobq__arena_chunk {
 
 static jobq__arena_chunk *add_chunk(jobq__arena *a, size_t n)
 {
-    size_t size = a->chunks ? a->chunks->size * 4 : ARENA_FIRST;
+    size_t size = a->chunks ? a->chunks->size * 4 : FIRST_CHUNK_SIZE;
     jobq__arena_chunk *chunk;
 
-    size = size > ARENA_CHUNK ? ARENA_CHUNK : size;
+    size = size > FULL_CHUNK_SIZE ? FULL_CHUNK_SIZE : size;
     size = size < n ? n : size;
     chunk = jobq__alloc(sizeof(*chunk) + size);
     if (!chunk)
@@ -142,11 +144,13 @@ void *jobq__arena_alloc(jobq__arena *a, size_t n)
     return p;
 }
 
+/* Makes room for one more element. The capacity is not stored: it doubles from 1, so the array is
+ * full exactly when `count` is 0 or a power of two. */
 void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size)
 {
     void *grown;
 
-    if (count & (count - 1)) /* the array is full at each power of two */
+    if (count & (count - 1))
         return array;
     grown = jobq__arena_alloc(a, (count ? 2 * count : 1) * size);
     return grown && count ? memcpy(grown, array, count * size) : grown;
@@ -168,6 +172,7 @@ jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n)
     return (jobq_slice){copy, copy ? n : 0};
 }
 
+/* Frees all chunks but one, which is kept for reuse: the largest of at most FULL_CHUNK_SIZE. */
 void jobq__arena_reset(jobq__arena *a)
 {
     jobq__arena_chunk *keep = NULL, *next;
@@ -176,7 +181,7 @@ void jobq__arena_reset(jobq__arena *a)
         jobq__arena_chunk *drop = chunk;
 
         next = chunk->next;
-        if (chunk->size <= ARENA_CHUNK && (!keep || chunk->size > keep->size)) {
+        if (chunk->size <= FULL_CHUNK_SIZE && (!keep || chunk->size > keep->size)) {
             drop = keep;
             keep = chunk;
         }

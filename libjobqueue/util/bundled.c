@@ -20,6 +20,8 @@ static const char *const ca_files[] = {
     NULL,
 };
 
+/* Returns the file of trusted CA certificates, or NULL. OpenSSL's environment variables take
+ * precedence, so there is no file if only SSL_CERT_DIR is set. */
 const char *jobq__system_ca_file(void)
 {
     if (getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR"))
@@ -32,12 +34,16 @@ const char *jobq__system_ca_file(void)
 
 #ifdef JOBQ_BUNDLED_CLIENTS
 
+/* Returns the file that the bundled OpenSSL must be given, or NULL. It reads SSL_CERT_FILE
+ * itself. */
 const char *jobq__bundled_ca_file(void)
 {
     return getenv("SSL_CERT_FILE") ? NULL : jobq__system_ca_file();
 }
 
-/* musl does not expand $ORIGIN in the argument of dlopen, so the path must be complete. */
+/* Returns the path of `name` in the directory of this shared library, or NULL. dladdr finds the
+ * library from the address of any of its variables. "$ORIGIN/name" would be simpler, but the dlopen
+ * of musl does not expand it. */
 const char *jobq__bundled_path(const char *name, char *path, size_t size)
 {
     Dl_info module;

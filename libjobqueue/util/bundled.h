@@ -13,8 +13,8 @@
  * if there is none, or if only SSL_CERT_DIR is set. */
 const char *jobq__system_ca_file(void);
 
-/* Returns the system's file of trusted CA certificates. Returns NULL if OpenSSL's defaults apply,
- * which is also the case when SSL_CERT_FILE or SSL_CERT_DIR is set. */
+/* Returns the CA file that the bundled OpenSSL must be given in place of its built-in path. Returns
+ * NULL if none is found, or if SSL_CERT_FILE or SSL_CERT_DIR is set, which OpenSSL reads itself. */
 const char *jobq__bundled_ca_file(void);
 
 /* Writes the path of `name`, which tools/package-wheel puts beside the extension module, to `path`

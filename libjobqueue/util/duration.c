@@ -22,6 +22,7 @@ static const char *skip(const char *p, const char *end, const char *characters)
     return p;
 }
 
+/* *out is in units of `unit_s` seconds. A bare number is taken to be in that unit already. */
 bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out)
 {
     const char *end = p + n;
@@ -30,7 +31,8 @@ bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out)
     if (jobq__str_double(p, n, out))
         return true;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++) {
-        const char *unit = skip(p, end, "0123456789."), *next = skip(unit, end, "dhmins");
+        const char *unit = skip(p, end, "0123456789.");
+        const char *next = skip(unit, end, "dhmins"); /* the letters of all units */
 
         if (next > unit && jobq__str_list_contains(units[i].names, unit, (size_t)(next - unit)) &&
             jobq__str_double(p, (size_t)(unit - p), &number)) {

@@ -9,8 +9,9 @@
 
 #define JOBQ__DURATION_FORMAT "a duration such as 90s, 15m, 1h30m or 2d"
 
-/* Parses numbers with the units d, h, m (or min), s and ms, in that order, or a bare number. That
- * and *out are multiples of `unit_s` seconds. Only a bare number can be negative. */
+/* Parses numbers with the units d, h, m (or min), s and ms, in that order, or a bare number.
+ * `unit_s` is the unit of *out and of a bare number, in seconds: with 3600, both "2" and "120m"
+ * give 2. Only a bare number can be negative. Returns false if the text is invalid. */
 bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out);
 
 #endif

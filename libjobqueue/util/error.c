@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The thread's error record and the code table. Nothing here allocates, so recording an error
- * cannot fail.
+ * Keeps each thread's last error, like errno but with a message. Nothing here allocates, so setting
+ * an error cannot fail.
  */
 #include "util/error.h"
 
@@ -11,7 +11,7 @@
 
 #include "util/str.h"
 
-static _Thread_local struct jobq_error record;
+static _Thread_local struct jobq_error last_error;
 
 #define ROW(constant, value, name, description) {value, name},
 static const struct {
@@ -30,7 +30,7 @@ const char *jobq_error_name(int code)
 
 const jobq_error *jobq_error_last(void)
 {
-    return record.code ? &record : NULL;
+    return last_error.code ? &last_error : NULL;
 }
 
 int jobq_error_code(const jobq_error *err)
@@ -68,19 +68,19 @@ const char *jobq_error_subject(const jobq_error *err)
     return err ? err->subject : "";
 }
 
-/* Formats into the record through a copy, since an argument may be the old message itself. */
+/* Formats the message in a temporary buffer, since an argument may be the old message itself. */
 static int set_error(int code, int flags, const char *driver, int64_t native, const char *fmt,
                      va_list ap)
 {
-    char text[sizeof(record.message)];
+    char text[sizeof(last_error.message)];
 
     jobq__vformat(text, sizeof(text), fmt, ap);
-    jobq__str_one_line(record.message, sizeof(record.message), text, strlen(text));
-    record.code = code;
-    record.flags = flags;
-    record.driver = driver;
-    record.native = native;
-    record.subject[0] = '\0';
+    jobq__str_one_line(last_error.message, sizeof(last_error.message), text, strlen(text));
+    last_error.code = code;
+    last_error.flags = flags;
+    last_error.driver = driver;
+    last_error.native = native;
+    last_error.subject[0] = '\0';
     return code;
 }
 
@@ -96,14 +96,14 @@ int jobq__error_set(int code, const char *fmt, ...)
 
 int jobq__error_set_subject(int code, const char *subject, size_t n, const char *fmt, ...)
 {
-    char copy[sizeof(record.subject)];
+    char copy[sizeof(last_error.subject)];
     va_list ap;
 
     jobq__str_one_line(copy, sizeof(copy), subject, n);
     va_start(ap, fmt);
     set_error(code, 0, NULL, 0, fmt, ap);
     va_end(ap);
-    memcpy(record.subject, copy, sizeof(copy));
+    memcpy(last_error.subject, copy, sizeof(copy));
     return code;
 }
 
@@ -125,34 +125,34 @@ int jobq__error_invalid(const char *subject, const char *fmt, ...)
     va_start(ap, fmt);
     set_error(JOBQ_EINVAL, 0, NULL, 0, fmt, ap);
     va_end(ap);
-    jobq__str_one_line(record.subject, sizeof(record.subject), subject, strlen(subject));
+    jobq__str_one_line(last_error.subject, sizeof(last_error.subject), subject, strlen(subject));
     return JOBQ_EINVAL;
 }
 
 int jobq__error_mark_retryable(int64_t native)
 {
-    record.flags |= JOBQ__RETRYABLE;
-    record.native = native;
-    return record.code;
+    last_error.flags |= JOBQ__RETRYABLE;
+    last_error.native = native;
+    return last_error.code;
 }
 
 void jobq__error_clear(void)
 {
-    record.code = 0;
+    last_error.code = 0;
 }
 
 void jobq__error_save(struct jobq_error *copy)
 {
-    *copy = record;
+    *copy = last_error;
 }
 
 int jobq__error_restore(const struct jobq_error *copy)
 {
-    record = *copy;
-    return record.code;
+    last_error = *copy;
+    return last_error.code;
 }
 
 int jobq__error_code(void)
 {
-    return record.code;
+    return last_error.code;
 }

@@ -9,9 +9,9 @@
 #include <jobqueue/error.h>
 
 enum {
-    JOBQ__RETRYABLE = 1,
-    JOBQ__FATAL = 2,
-    JOBQ__SCHEMA = 4 /* the store's schema version does not match the library's */
+    JOBQ__RETRYABLE = 1, /* the same call may succeed later */
+    JOBQ__FATAL = 2,     /* retrying cannot succeed */
+    JOBQ__SCHEMA = 4     /* the store's schema version does not match the library's */
 };
 
 struct jobq_error {

@@ -15,31 +15,33 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-static void (*suspend_library)(void), (*resume_library)(void);
-static atomic_int registered;
+static void (*suspend_sqlite)(void), (*resume_sqlite)(void);
+static atomic_int has_suspend_functions;
 
 void jobq__fork_register(void (*suspend)(void), void (*resume)(void))
 {
-    suspend_library = suspend;
-    resume_library = resume;
-    atomic_store(&registered, 1);
+    suspend_sqlite = suspend;
+    resume_sqlite = resume;
+    atomic_store(&has_suspend_functions, 1);
     pthread_atfork(suspend, resume, resume);
 }
 
+/* Calls `inspect` with the driver's connections suspended, so that it sees only the open files that
+ * a forked child would inherit. Returns its result. */
 int jobq__fork_inspect(int (*inspect)(const void *user_data), const void *user_data)
 {
     int rc;
 
-    if (!atomic_load(&registered))
+    if (!atomic_load(&has_suspend_functions))
         return inspect(user_data);
-    suspend_library();
+    suspend_sqlite();
     rc = inspect(user_data);
-    resume_library();
+    resume_sqlite();
     return rc;
 }
 
 static int64_t generation;
-static pthread_once_t installed = PTHREAD_ONCE_INIT;
+static pthread_once_t generation_once = PTHREAD_ONCE_INIT;
 
 /* The generation is a count of forks in the high bits and the pid in the low 31 bits, so it is
  * unique among live processes. */
@@ -48,7 +50,7 @@ static void advance_generation(void)
     generation = (generation & ~(int64_t)0x7fffffff) + ((int64_t)1 << 31) + getpid();
 }
 
-static void install(void)
+static void init_generation(void)
 {
     advance_generation();
     pthread_atfork(NULL, NULL, advance_generation);
@@ -56,6 +58,6 @@ static void install(void)
 
 int64_t jobq__fork_generation(void)
 {
-    pthread_once(&installed, install);
+    pthread_once(&generation_once, init_generation);
     return generation;
 }

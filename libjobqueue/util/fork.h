@@ -12,7 +12,8 @@
 int64_t jobq__fork_generation(void);
 /* Registers the functions that run before and after every fork. Call at most once. */
 void jobq__fork_register(void (*suspend)(void), void (*resume)(void));
-/* Calls `inspect` while the library is suspended, as it would be in a fork. Returns its result. */
+/* Calls `inspect` between the registered `suspend` and `resume`, so that it sees only the open
+ * files that a forked child would inherit. Returns its result. */
 int jobq__fork_inspect(int (*inspect)(const void *user_data), const void *user_data);
 
 #endif

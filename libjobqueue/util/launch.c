@@ -28,13 +28,17 @@
 
 /* Strings that are each followed by a NUL. The unused pages of `text` occupy no memory. */
 typedef struct {
-    bool known;
+    bool known; /* the list was recorded completely */
     size_t size;
     char text[1024 * 1024];
 } string_list;
 
 static string_list arguments, environment;
-static char program[PATH_MAX], directory[PATH_MAX], pwd[PATH_MAX], interpreter[PATH_MAX];
+/* Each path is empty if it is unknown. */
+static char program[PATH_MAX];     /* Linux: the path that was passed to exec, possibly a script */
+static char interpreter[PATH_MAX]; /* other systems: a replacement for argv[0], set by Python */
+static char directory[PATH_MAX];   /* the working directory, with symbolic links resolved */
+static char pwd[PATH_MAX];         /* the same directory as $PWD names it */
 static jobq__fd_identity inherited[JOBQ__LAUNCH_FD_LIMIT];
 
 /* ---- recording ------------------------------------------------------------------------------- */
@@ -44,8 +48,8 @@ static void copy_list(string_list *list, char *const *strings)
     const char *next = strings ? strings[0] : NULL;
 
     for (size_t i = 0; strings && strings[i]; i++) {
-        /* PHP points its arguments at an empty string, to prepare for a process title. Their text
-         * is still where the kernel put it, after that of the previous argument. */
+        /* To prepare for setting a process title, PHP replaces the pointers in argv with an empty
+         * string. The original text is still in memory at `next`, behind the previous argument. */
         const char *string = list == &arguments && !strings[i][0] ? next : strings[i];
         const size_t n = strlen(string) + 1;
 
@@ -92,7 +96,7 @@ __attribute__((constructor)) static void record_command(int argc, char **argv)
 }
 #endif
 
-__attribute__((constructor)) static void record_files(void)
+__attribute__((constructor)) static void record_directory_and_fds(void)
 {
     const char *value = getenv("PWD");
     struct stat named, actual;
@@ -102,6 +106,7 @@ __attribute__((constructor)) static void record_files(void)
     if (value && value[0] == '/' && stat(value, &named) == 0 && stat(".", &actual) == 0 &&
         named.st_dev == actual.st_dev && named.st_ino == actual.st_ino)
         snprintf(pwd, sizeof(pwd), "%s", value);
+    /* A descriptor that was inherited through exec is open and lacks FD_CLOEXEC. */
     for (int fd = STDERR_FILENO + 1; fd < JOBQ__LAUNCH_FD_LIMIT; fd++)
         if (fcntl(fd, F_GETFD) == 0)
             jobq__fd_identify(fd, &inherited[fd]);
@@ -115,7 +120,8 @@ void jobq_worker_set_interpreter(const char *path)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The array has room for one more string. */
+/* Returns a new NULL-terminated array of pointers into the list, with room for one more string.
+ * Returns NULL if the list is unknown or memory runs out. */
 static char **to_array(string_list *list)
 {
     size_t count = 0;
@@ -143,8 +149,9 @@ const char *jobq__launch_executable(char *path, size_t size)
     return interpreter[0] ? interpreter : jobq__process_executable(path, size);
 }
 
-/* The kernel starts a script as "INTERPRETER [OPTION] SCRIPT ARGUMENT...". The #! line of the next
- * release may name another interpreter, such as that of its own virtualenv. */
+/* Returns the number of arguments that came from a #! line: the kernel starts a script as
+ * "INTERPRETER [OPTION] SCRIPT ARGUMENT...". A restart leaves them out, because a newly deployed
+ * script may name another interpreter, such as that of its own virtualenv. */
 static size_t count_interpreter_words(char *const *words)
 {
     for (size_t i = 0; i <= 2 && words[i] && program[0]; i++)
@@ -167,6 +174,7 @@ char **jobq__launch_command(const char **program_out)
     return words;
 }
 
+/* Returns the original environment, with `entry` ("NAME=value") added or replaced. */
 char **jobq__launch_environment(char *entry)
 {
     const size_t prefix = strcspn(entry, "=") + 1;

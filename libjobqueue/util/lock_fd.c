@@ -5,7 +5,7 @@
  *
  * Closing any descriptor of a file releases all POSIX locks that the process has on it. A released
  * descriptor therefore stays open in a list of idle ones, until it is reused or the file has no
- * locks. This file's own locks are open file description (OFD) locks, which belong to one
+ * locks. The locks set here are open file description (OFD) locks, which belong to one
  * descriptor and conflict with POSIX locks even within a process.
  */
 #include "util/lock_fd.h"
@@ -68,7 +68,8 @@ void jobq__lock_fd_init(void)
     pthread_atfork(NULL, NULL, close_all_in_child);
 }
 
-static int reuse(const char *path, int access_mode)
+/* Removes a descriptor with this file and access mode from the idle list and returns it, or -1. */
+static int take_idle_fd(const char *path, int access_mode)
 {
     struct stat st;
     int fd = -1;
@@ -92,7 +93,7 @@ static int reuse(const char *path, int access_mode)
 
 int jobq__lock_fd_open(const char *path, int flags, mode_t mode)
 {
-    int fd = reuse(path, flags & O_ACCMODE);
+    int fd = take_idle_fd(path, flags & O_ACCMODE);
 
     if (fd >= 0)
         return fd;
@@ -123,6 +124,9 @@ void jobq__lock_fd_release(int fd)
 
     jobq__lock_fd_set(fd, F_UNLCK, 0, 0);
     pthread_mutex_lock(&idle_mutex);
+    /* Prune the idle list. Close the descriptors whose file is no longer locked, and forget those
+     * that the application has closed, whose number now belongs to `fd` or to another file, or is
+     * free. */
     for (idle_fd **link = &idle_list; *link;) {
         const idle_fd *idle = *link;
 

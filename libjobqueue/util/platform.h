@@ -133,10 +133,10 @@ void jobq__os_kill_on_parent_exit(void);
 int jobq__os_readable_or_exit_fd(int fd, pid_t pid);
 /* The id that jobq__process_each_thread reports for this thread. Fallback: 0. */
 int jobq__os_thread_id(void);
-/* The first function returns the memory that no other process shares, and takes milliseconds in a
- * large process. The second returns the resident memory.
- * Fallback: the second returns the peak resident size, and the first its growth since the fork. */
+/* Returns the memory that no other process shares. This takes milliseconds in a large process.
+ * Fallback: the growth of the peak resident size since the fork. */
 int64_t jobq__os_private_kb(void);
+/* Returns the resident memory. Fallback: the peak resident size. */
 int64_t jobq__os_resident_kb(void);
 /* Returns the resident memory of another process, or 0 if it has exited. Fallback: 0. */
 int64_t jobq__os_resident_kb_of(pid_t pid);

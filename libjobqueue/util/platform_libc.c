@@ -43,10 +43,10 @@ bool jobq__os_on_exit(void (*handler)(int status))
 bool jobq__os_stdout_is_unbuffered(void)
 {
 #if defined(__GLIBC__)
-    return __fbufsize(stdout) == 1;
+    return __fbufsize(stdout) == 1; /* glibc gives an unbuffered stream a one-byte buffer */
 #elif defined(__linux__)
     return __fbufsize(stdout) == 0;
-#elif defined(__SNBF)
+#elif defined(__SNBF) /* macOS and the BSDs */
     return (stdout->_flags & __SNBF) != 0;
 #else
     return false;
@@ -68,6 +68,8 @@ void *jobq__memrchr(const void *p, int byte, size_t n)
 }
 
 #ifdef __APPLE__
+/* macOS cannot make a condition variable use the monotonic clock, so the wait converts its deadline
+ * to a relative timeout. */
 void jobq__os_cond_init(pthread_cond_t *cond)
 {
     pthread_cond_init(cond, NULL);

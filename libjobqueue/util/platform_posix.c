@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements platform.h and process.h on systems other than Linux. The headers state the limits.
+ * Implements platform.h and process.h on systems other than Linux. Where POSIX lacks a feature, the
+ * function polls, fails with ENOTSUP or does nothing. The headers say which.
  */
 #include "util/platform.h"
 
@@ -57,7 +58,8 @@ static bool sleep_us(long us)
 
 /* ---- descriptors ----------------------------------------------------------------------------- */
 
-/* Returns `fd`, which may be -1. */
+/* Makes `fd` close-on-exec, adds the status flags, and returns it. An `fd` of -1 is passed
+ * through. */
 static int set_flags(int fd, int status_flags)
 {
     if (fd >= 0) {
@@ -198,6 +200,8 @@ ssize_t jobq__os_random(void *p, size_t n)
     return getentropy(p, n) == 0 ? (ssize_t)n : -1;
 }
 
+/* The timer's helper thread, which signals the target thread when the timer is due. The
+ * compare-and-swap keeps it from overwriting a time that jobq__os_timer_set has just stored. */
 static void *run_timer(void *argument)
 {
     jobq__os_timer *timer = argument;
@@ -283,6 +287,8 @@ void jobq__os_word_wake(_Atomic uint32_t *word)
 
 static pid_t watched_parent;
 
+/* A thread that waits for the parent to exit, and then kills this process. If this process leads a
+ * process group, it kills the whole group. */
 static void *watch_parent(void *argument)
 {
     (void)argument;
@@ -292,7 +298,8 @@ static void *watch_parent(void *argument)
     return NULL;
 }
 
-/* PHP unloads its extensions before it exits, which would crash the helper thread. */
+/* Keeps this library loaded, by opening a handle that is never closed. PHP unloads its extensions
+ * before it exits, which would crash the thread that runs watch_parent. */
 __attribute__((constructor)) static void prevent_unloading(void)
 {
     Dl_info library;
@@ -325,6 +332,7 @@ int jobq__os_thread_id(void)
     return 0;
 }
 
+/* The resident size right after the fork. Growth beyond it is the estimate of private memory. */
 static int64_t inherited_kb;
 
 static void record_inherited_size(void)
@@ -384,6 +392,8 @@ int jobq__process_thread_count(void)
     return 0;
 }
 
+/* Imitates the state letters of Linux: NUL if the process does not exist, Z (zombie) for a child
+ * that has exited, and S (sleeping) for any other. */
 char jobq__process_state(int id)
 {
     siginfo_t info = {0};

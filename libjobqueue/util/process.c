@@ -19,7 +19,8 @@
 
 #if JOBQ__LINUX
 
-/* With `lists_fds`, the descriptor that reads the directory is left out. */
+/* Calls `visit` with each numeric name in a directory, until it returns something other than 0, and
+ * returns that. With `lists_fds`, the descriptor that reads the directory is left out. */
 static int each_entry(const char *path, bool lists_fds, jobq__process_visitor visit,
                       void *user_data)
 {
@@ -76,6 +77,8 @@ char jobq__process_state(int id)
     return name_end && name_end[1] ? name_end[2] : '\0';
 }
 
+/* Gives a read-only regular file a position of its own, by opening it again under the same
+ * descriptor number. After a fork, parent and child would otherwise share one position. */
 static int reopen_if_read_only(void *user_data, int fd)
 {
     struct stat st;
@@ -100,6 +103,7 @@ void jobq__process_unshare_file_positions(void)
     jobq__process_each_fd(reopen_if_read_only, NULL);
 }
 
+/* Returns the memory of the original arguments, which `ps` shows as the title, or NULL. */
 char *jobq__process_title(size_t *size_out)
 {
     enum { FIELD_COMM = 2, FIELD_ARG_START = 48 }; /* see proc(5); arg_end follows arg_start */
@@ -117,6 +121,8 @@ char *jobq__process_title(size_t *size_out)
     return (char *)start; /* NOLINT(performance-no-int-to-ptr) */
 }
 
+/* Returns the path of the executable. If that file was deleted or replaced, returns the link in
+ * /proc, which can still be executed. */
 const char *jobq__process_executable(char *path, size_t size)
 {
     static const char link[] = "/proc/self/exe";
@@ -130,6 +136,7 @@ const char *jobq__process_executable(char *path, size_t size)
 
 #endif
 
+/* The new thread blocks all signals, so that they reach the application's threads. */
 int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument)
 {
     sigset_t all, previous;

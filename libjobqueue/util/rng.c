@@ -12,11 +12,11 @@
 static _Thread_local struct {
     unsigned char bytes[256];
     size_t left;
-    int64_t fork_generation;
-    uint64_t seed;
+    int64_t fork_generation; /* detects a fork, as a child must not repeat its parent's bytes */
+    uint64_t seed;           /* if not 0, tests get a deterministic stream with this state */
 } pool;
 
-/* splitmix64 (Steele, Lea, Flood 2014): small and good enough for jitter and test streams. */
+/* splitmix64 (Steele, Lea, Flood 2014), which generates the deterministic stream for tests. */
 static uint64_t mix(uint64_t *state)
 {
     uint64_t z = (*state += 0x9e3779b97f4a7c15u);

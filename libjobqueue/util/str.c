@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * String helpers. UTF-8 validation follows Unicode 15, section 3.9, and rejects surrogates and
- * overlong forms.
+ * String helpers: UTF-8, escaping, locale-independent numbers and "did you mean" suggestions. UTF-8
+ * validation follows Unicode 15, section 3.9, and rejects surrogates and overlong forms.
  */
 #include "util/str.h"
 
@@ -37,6 +37,7 @@ static void second_byte_range(unsigned char lead, unsigned char *low, unsigned c
         *high = 0x8f; /* excludes code points above U+10FFFF */
 }
 
+/* Returns the length in bytes of the character at `p`, or 0 if it is not valid UTF-8. */
 size_t jobq__utf8_step(const char *p, size_t n)
 {
     const unsigned char *s = (const unsigned char *)p;
@@ -78,7 +79,7 @@ bool jobq__utf8_valid(const char *p, size_t n)
 {
     size_t i = 0;
 
-    /* Most text is all ASCII, and names are often shorter than 8 bytes. */
+    /* Most text is all ASCII, so skip that first: eight bytes at a time, and then one by one. */
     while (i < n && next_8_are_ascii(p + i, n - i))
         i += 8;
     while (i < n && (unsigned char)p[i] < 0x80)
@@ -161,7 +162,7 @@ int jobq__hex_digit(char c)
 {
     if (c >= '0' && c <= '9')
         return c - '0';
-    c = (char)(c | 0x20);
+    c = (char)(c | 0x20); /* to lower case */
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
@@ -171,7 +172,7 @@ bool jobq__percent_decode(char *text)
         if (*p == '%') {
             const int high = jobq__hex_digit(p[1]), low = high < 0 ? -1 : jobq__hex_digit(p[2]);
 
-            if (low < 0 || high + low == 0)
+            if (low < 0 || high + low == 0) /* not two hexadecimal digits, or %00 */
                 return false;
             *text = (char)(high * 16 + low);
             p += 2;
@@ -269,7 +270,7 @@ bool jobq__str_size(const char *text, int64_t *bytes_out)
                  {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}};
     const size_t n = strspn(text, "0123456789.");
     const char *unit = text + n + (text[n] == ' ');
-    double number, factor = *unit ? 0 : 1;
+    double number, factor = *unit ? 0 : 1; /* stays 0 for an unknown unit, which fails below */
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++)
         if (strlen(unit) == strlen(units[i].name) &&
@@ -340,8 +341,9 @@ static bool matches_prefix(const char *name, const char *candidate)
            (strchr("_-.:", name[m]) || (name[m] >= 'A' && name[m] <= 'Z'));
 }
 
-/* Allows one edit per three letters. A short name may need two edits if it starts like a longer
- * candidate ("trys" for "tries"). */
+/* Returns the greatest edit distance at which the candidate is still suggested: one per three
+ * letters. A name of four or five letters gets two if it starts like a longer candidate ("trys" for
+ * "tries"). */
 static size_t max_edits(const char *name, const char *candidate)
 {
     const size_t n = strlen(name);

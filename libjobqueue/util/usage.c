@@ -3,7 +3,8 @@
  * Measures the CPU time and peak memory of each attempt of a job, by calling getrusage before and
  * after it. The kernel keeps only one peak resident size per process, so each reading resets it.
  *
- * To keep very short jobs cheap, the kernel is asked at most once per millisecond.
+ * To keep very short jobs cheap, the kernel is asked at most once per millisecond. The meter holds
+ * the last reading. In a result, which is {CPU time, peak memory}, 0 means unknown.
  */
 #include "util/usage.h"
 
@@ -18,7 +19,8 @@ static int64_t sum_cpu_us(const struct rusage *usage)
            usage->ru_utime.tv_usec + usage->ru_stime.tv_usec;
 }
 
-/* Writing "5" resets the peak to the current size; see proc(5). Returns false except on Linux. */
+/* Resets the peak resident size to the current size; see "5" under clear_refs in proc(5). Returns
+ * whether that worked, which it does only on Linux. */
 static bool reset_peak(void)
 {
     const int fd = open("/proc/self/clear_refs", O_WRONLY | O_CLOEXEC);
@@ -29,12 +31,13 @@ static bool reset_peak(void)
     return ok;
 }
 
-/* Returns the total CPU time, and the peak since the last reading. Shortly after a reading, the
- * process is assumed to have been busy and not to have grown. */
-static jobq_usage read_meter(jobq__usage_meter *meter, int64_t now_us)
+/* Returns the process's total CPU time, and its peak memory since the last reading. If the peak
+ * cannot be reset, meter->resident_kb is 0 and the peak is reported as unknown. */
+static jobq_usage read_and_reset_peak(jobq__usage_meter *meter, int64_t now_us)
 {
     struct rusage own, subprocesses, after_reset = {0};
 
+    /* Shortly after a reading, estimate: assume that the process was busy and has not grown. */
     if (now_us - meter->read_us < READ_INTERVAL_US)
         return (jobq_usage){meter->cpu_us + now_us - meter->read_us, meter->resident_kb};
     getrusage(RUSAGE_SELF, &own);
@@ -48,7 +51,8 @@ static jobq_usage read_meter(jobq__usage_meter *meter, int64_t now_us)
     return (jobq_usage){meter->cpu_us, meter->resident_kb ? own.ru_maxrss : 0};
 }
 
-/* The result is at least 1, because 0 means unknown. */
+/* Converts the process's total CPU time to that of the current attempt. It is at least 1
+ * microsecond, because 0 means unknown. */
 static jobq_usage subtract_start(const jobq__usage_meter *meter, jobq_usage total)
 {
     total.cpu_us = total.cpu_us > meter->start_cpu_us ? total.cpu_us - meter->start_cpu_us : 1;
@@ -57,17 +61,20 @@ static jobq_usage subtract_start(const jobq__usage_meter *meter, jobq_usage tota
 
 void jobq__usage_begin(jobq__usage_meter *meter, int64_t now_us)
 {
-    meter->start_cpu_us = read_meter(meter, now_us).cpu_us;
+    meter->start_cpu_us = read_and_reset_peak(meter, now_us).cpu_us;
 }
 
 jobq_usage jobq__usage_end(jobq__usage_meter *meter, int64_t now_us)
 {
-    return subtract_start(meter, read_meter(meter, now_us));
+    return subtract_start(meter, read_and_reset_peak(meter, now_us));
 }
 
+/* Returns the usage of an attempt whose process died. Its parent calls this with the result of
+ * wait4. */
 jobq_usage jobq__usage_at_exit(const jobq__usage_meter *meter, const struct rusage *total)
 {
-    /* wait4 reports the peak of an earlier job's subprocess if that was greater. */
+    /* wait4 reports the greatest peak among the process and all its past subprocesses. That belongs
+     * to this attempt only if it exceeds the peak of the subprocesses of earlier jobs. */
     const bool has_peak = meter->resident_kb && total->ru_maxrss > meter->subprocess_peak_kb;
 
     return subtract_start(meter, (jobq_usage){sum_cpu_us(total), has_peak ? total->ru_maxrss : 0});

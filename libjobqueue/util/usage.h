@@ -9,13 +9,15 @@
 #include <sys/resource.h>
 
 typedef struct {
-    int64_t read_us; /* when the next three were read, on the monotonic clock */
-    int64_t cpu_us, resident_kb, subprocess_peak_kb;
-    int64_t start_cpu_us; /* when the current attempt began */
-} jobq__usage_meter;      /* zero-initialise */
+    int64_t read_us;            /* when the next three were read, on the monotonic clock */
+    int64_t cpu_us;             /* the total CPU time, including finished subprocesses */
+    int64_t resident_kb;        /* 0 if peak memory cannot be measured */
+    int64_t subprocess_peak_kb; /* the greatest peak of any finished subprocess */
+    int64_t start_cpu_us;       /* the total CPU time at the start of the current attempt */
+} jobq__usage_meter;            /* zero-initialise */
 
-/* Together, these ask the system at most once per millisecond, which is the precision of the CPU
- * time. `now_us` is on the monotonic clock. */
+/* Call these before and after an attempt. They ask the system at most once per millisecond, so the
+ * CPU time is only that precise. `now_us` is on the monotonic clock. */
 void jobq__usage_begin(jobq__usage_meter *meter, int64_t now_us);
 jobq_usage jobq__usage_end(jobq__usage_meter *meter, int64_t now_us);
 /* Returns the usage of the attempt during which the meter's process died. `total` is from wait4. */

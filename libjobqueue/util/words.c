@@ -11,7 +11,8 @@
 
 #include "util/str.h"
 
-/* East Asian text has no spaces, so a word also ends where one of these classes meets the other. */
+/* A word is a run of LETTER (which includes digits) or of EAST_ASIAN characters. The two are
+ * separate because East Asian text puts no spaces around a number or a Latin word. */
 typedef enum { SEPARATOR, LETTER, EAST_ASIAN } character_class;
 
 typedef struct {
@@ -28,8 +29,8 @@ static character_class classify(uint32_t code_point)
                   {'A', 'Z', LETTER},
                   {'_', '_', LETTER},
                   {'a', 'z', LETTER},
-                  {0xc0, 0x1fff, LETTER},
-                  {0x3040, 0xd7ff, EAST_ASIAN},
+                  {0xc0, 0x1fff, LETTER},       /* accented Latin, Greek, Cyrillic, Arabic, ... */
+                  {0x3040, 0xd7ff, EAST_ASIAN}, /* kana, CJK ideographs, Hangul */
                   {0x20000, 0x3ffff, EAST_ASIAN}};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(ranges); i++)
@@ -72,6 +73,8 @@ static bool is_escaped_space(const searched_text *text, const char *p)
     return p > text->start && p[-1] == '\\' && is_one_of(*p, "nrt");
 }
 
+/* Whether a match that starts at `p` would start in the middle of a word, or of an escape such as
+ * \n. Such an escape separates words as a space does. */
 static bool begins_inside_word(const searched_text *text, const char *p)
 {
     const character_class first = classify_at(text, p);
@@ -80,12 +83,14 @@ static bool begins_inside_word(const searched_text *text, const char *p)
         return false;
     if (is_escaped_space(text, p))
         return true;
-    /* An apostrophe joins only here: "o'brien" does not contain "brien", but "Ada's" has "Ada". */
+    /* An apostrophe is a joiner before a match, but not after it: "brien" is not found in
+     * "o'brien", but "Ada" is found in "Ada's". */
     if (is_one_of(p[-1], text->joiners) || p[-1] == '\'')
         p--;
     return classify_before(text, p) == first;
 }
 
+/* Whether a match that ends just before `p` would end in the middle of a word. */
 static bool ends_inside_word(const searched_text *text, const char *p)
 {
     const character_class last = classify_before(text, p);
@@ -95,7 +100,8 @@ static bool ends_inside_word(const searched_text *text, const char *p)
     return classify_at(text, is_one_of(*p, text->joiners) ? p + 1 : p) == last;
 }
 
-/* Whether a number is part of a time such as 10:42:07, or a length in PHP's s:42:"...". */
+/* Whether a number is part of a time such as 10:42:07, or a length in PHP's serialized s:42:"...".
+ * A search for the id 42 should find neither. */
 static bool is_time_or_length(const searched_text *text, const char *start, const char *end)
 {
     const bool follows_colon = start - text->start >= 2 && start[-1] == ':';
