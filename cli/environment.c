@@ -25,6 +25,7 @@ static const job_variable numbers[] = {
     {"CRASHES", JOBQ_JOB_CRASHES},       {"RELEASES", JOBQ_JOB_RELEASES},
     {"DELIVERIES", JOBQ_JOB_DELIVERIES}, {"STALLS", JOBQ_JOB_STALLS},
     {"FENCE", JOBQ_JOB_FENCE},           {"TRIES", JOBQ_JOB_TRIES}};
+/* The library has these in milliseconds, and the program receives them in seconds. */
 static const job_variable times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
                                      {"ENQUEUED_AT", JOBQ_JOB_ENQUEUED_AT_MS}};
 enum {
@@ -41,8 +42,9 @@ static char *format_variable(const char *name, const char *value)
     return asprintf(&entry, "JOBQUEUE_%s=%s", name, value) < 0 ? NULL : entry;
 }
 
-/* Encodes the job's context (key-value pairs attached by the push) as a JSON object, using the
- * payload writer for escaping. */
+/* Returns the entry for JOBQUEUE_CONTEXT: the key-value pairs that the push attached, as a JSON
+ * object, or "{}" if they cannot be encoded. They are written as MessagePack and then converted, so
+ * that the library does the escaping. */
 static char *format_context(const jobq_job *job)
 {
     jobq_writer *w = jobq_writer_new(/* max bytes */ 1 << 20);
@@ -78,6 +80,8 @@ static bool is_overridden(const char *entry, char *const *env, size_t count)
     return false;
 }
 
+/* Fills the start of `env`, and returns the number of entries. An entry is NULL if there was no
+ * memory for it. */
 static size_t add_job_variables(char **env, const jobq_job *job)
 {
     size_t count = 0;

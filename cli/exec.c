@@ -20,6 +20,8 @@ typedef struct {
     char path[PATH_MAX];
 } exec_program;
 
+/* Attaches an error to the job and returns `outcome`. `class_name` takes the place of an
+ * exception's class. */
 static int fail_with(jobq_job *job, jobq_outcome outcome, const char *class_name,
                      const char *message, size_t n)
 {
@@ -51,8 +53,10 @@ static int fail_with_status(jobq_job *job, const program_result *result, jobq_ou
     return fail_with(job, outcome, class_name, message, (size_t)n);
 }
 
-/* An interrupted program has not completed its job, even if it handles SIGTERM and exits with 0. */
-static int classify_exit(jobq_job *job, const exec_program *program, const program_result *result)
+/* Returns the job's outcome, and attaches an error to the job if it has failed. An interrupted
+ * program has not completed its job, even if it handles SIGTERM and exits with 0. */
+static int outcome_from_exit(jobq_job *job, const exec_program *program,
+                             const program_result *result)
 {
     char message[PATH_MAX + 128];
     int n;
@@ -73,6 +77,7 @@ static int classify_exit(jobq_job *job, const exec_program *program, const progr
     return fail_with_status(job, result, JOBQ_OUTCOME_FAILED);
 }
 
+/* The worker calls this handler for every job. Returns a jobq_outcome. */
 static int run_job(jobq_job *job, void *user_data)
 {
     const exec_program *program = user_data;
@@ -93,7 +98,7 @@ static int run_job(jobq_job *job, void *user_data)
         job_env_free(env);
     }
     jobq_text_free(json);
-    return env ? classify_exit(job, program, &result)
+    return env ? outcome_from_exit(job, program, &result)
                : fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", "out of memory",
                            strlen("out of memory"));
 }
@@ -142,6 +147,7 @@ int exec_work(void *user_data, const char *command_line, const char *dsn, const 
 
     (void)user_data;
     if (rc == 0) {
+        /* With --reload, the worker restarts when this file changes. */
         jobq_console_loaded(program.path, strlen(program.path));
         rc = jobq_queue_new(dsn, NULL, &queue);
         if (rc >= 0) {

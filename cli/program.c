@@ -25,7 +25,7 @@ enum { BUFFER_SIZE = 4096, FALLBACK_POLL_MS = 20 };
 
 static volatile sig_atomic_t wakeup_write_fd = -1;
 static int wakeup_read_fd = -1;
-static pid_t wakeup_owner;
+static pid_t wakeup_owner; /* the process that created the pipe */
 
 void program_interrupt(void *user_data)
 {
@@ -53,6 +53,7 @@ static void open_wakeup_pipe(void)
 
 /* ---- path lookup ----------------------------------------------------------------------------- */
 
+/* Returns 0 if the file can be executed, or else an errno value. */
 static int check_program(const char *path)
 {
     struct stat st;
@@ -129,7 +130,8 @@ static int create_input_file(const char *p, size_t n)
     return fd;
 }
 
-static int set_signals(posix_spawnattr_t *attr)
+/* Keeps the program from inheriting the signals that the worker blocks or ignores. */
+static int reset_signals(posix_spawnattr_t *attr)
 {
     sigset_t none, all;
 
@@ -161,7 +163,8 @@ int program_run_wrapper(int argc, char **argv)
     return 127; /* as in a shell */
 }
 
-/* Without /proc the wrapper cannot be found, so the program is started directly. */
+/* Like posix_spawn, but starts the program through the wrapper above. Without /proc the wrapper
+ * cannot be found, so the program is started directly. */
 static int spawn_wrapped(pid_t *pid_out, const char *path,
                          const posix_spawn_file_actions_t *actions, const posix_spawnattr_t *attr,
                          char *const *args, char *const *env)
@@ -187,7 +190,8 @@ static int spawn_wrapped(pid_t *pid_out, const char *path,
     return rc;
 }
 
-/* The program stays in this process group, because the worker's supervisor process kills the group
+/* Starts the program with `in` as its stdin and `err` as its stderr. Returns 0 or an errno value.
+ * The program stays in this process group, because the worker's supervisor process kills the group
  * on a timeout. */
 static int spawn(const char *path, char *const *args, char *const *env, int in, int err,
                  pid_t *pid_out)
@@ -200,7 +204,7 @@ static int spawn(const char *path, char *const *args, char *const *env, int in, 
         return rc;
     rc = posix_spawnattr_init(&attr);
     if (rc == 0) {
-        rc = set_signals(&attr);
+        rc = reset_signals(&attr);
         rc = rc ? rc : posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
         rc = rc ? rc : posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
         rc = rc ? rc : spawn_wrapped(pid_out, path, &actions, &attr, args, env);
@@ -218,6 +222,7 @@ typedef struct {
     size_t n;
 } error_stream;
 
+/* Keeps a line for the job's error message, without trailing whitespace. Ignores a blank line. */
 static void save_last_line(program_result *result, const char *p, size_t n)
 {
     while (n && strchr(" \t\r\n", p[n - 1]) && p[n - 1])
@@ -279,8 +284,10 @@ static void finish_stderr(error_stream *stream, program_result *result)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* If SIGCHLD was inherited as ignored, the kernel discards the status and waitpid gives ECHILD. */
-static bool has_exited(pid_t pid, program_result *result)
+/* Returns whether the program has exited, and if so stores its status. If SIGCHLD was inherited as
+ * ignored, the kernel discards the status and waitpid gives ECHILD. Success cannot be confirmed
+ * then, so that is reported like a failure to start. */
+static bool try_reap(pid_t pid, program_result *result)
 {
     pid_t rc = waitpid(pid, &result->status, WNOHANG);
 
@@ -305,11 +312,13 @@ static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
     kill(pid, SIGTERM);
 }
 
+/* Relays stderr and interrupts until the program exits. If there is no descriptor to announce the
+ * exit or an interrupt, the loop checks for them every FALLBACK_POLL_MS. */
 static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, program_result *result)
 {
     int pidfd = os_process_fd(pid);
 
-    while (!has_exited(pid, result)) {
+    while (!try_reap(pid, result)) {
         struct pollfd fds[] = {
             {pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wakeup_read_fd, POLLIN, 0}};
 

@@ -3,6 +3,8 @@
  * Prepares the store for a command. jobq__cli_open creates the queue handle, deals with a SQLite
  * file that does not exist, and expands what the user has abbreviated: a job name without its
  * namespace, and short ids. The file also builds lists of arguments.
+ *
+ * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
  */
 #include "console/cli.h"
 
@@ -17,8 +19,8 @@
 #include "util/str.h"
 #include "worker/worker.h"
 
-/* Whether the store's file is missing from an existing directory. The driver reports a missing
- * directory itself. */
+/* Whether the store is a file that does not exist, although its directory does. The driver reports
+ * a missing directory itself. */
 static bool store_is_missing(jobq__cli *cli)
 {
     const char *file = jobq__store_file(cli->queue->store);
@@ -38,15 +40,19 @@ static bool store_is_missing(jobq__cli *cli)
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
+    const bool may_create =
+        cli->if_missing == JOBQ__IF_MISSING_WARN ||
+        (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT && !store->is_default);
     const char *dsn, *message;
 
     cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->store_missing)
         return 0;
     dsn = jobq__cli_format(cli, "%s:%s", store->driver->name, store->file);
-    if (cli->if_missing == JOBQ__IF_MISSING_WARN ||
-        (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT && !store->is_default)) {
-        if (store->config.migrate && !store->is_default) /* otherwise the store reports it */
+    if (may_create) {
+        /* The store prints its own message if it is the default one (no DSN was given), or if the
+         * option `migrate` forbids creating it. */
+        if (store->config.migrate && !store->is_default)
             jobq__cli_notice(cli, "creating a new store at %s", dsn);
         cli->store_missing = false;
         return 0;
@@ -66,17 +72,22 @@ static int handle_missing_store(jobq__cli *cli)
     return cli->owns_queue ? 0 : jobq__cli_fail(cli);
 }
 
-/* The use of a short --name decides among which full names the library searches. */
-static jobq_name_lookup describe_name(const jobq__cli *cli)
+/* Tells the library where to look for the full form of --name. For example, "resume" looks only
+ * among the paused names, whereas "retry" looks among all jobs. */
+static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const bool is_action = cli->command->run != jobq__cmd_jobs;
     jobq_name_lookup lookup = {.name = parsed->selector.name, .use = JOBQ_NAME_FOR_NEW_RULE};
 
+    /* "jobs" and the actions (retry, forget, move and cancel) keep --name in `filter`. */
     if (parsed->filter.name)
         return (jobq_name_lookup){.name = parsed->filter.name,
                                   .queue = parsed->filter.queue,
                                   .use = is_action ? JOBQ_NAME_FOR_ACTION : JOBQ_NAME_FOR_LIST};
+
+    /* The command is pause, resume or limit, and a "rule" is a pause or a limit. If the command
+     * names a single queue, only that one is searched. */
     if (parsed->args.count == 1 && !strchr(parsed->args.items[0], ','))
         lookup.queue = parsed->args.items[0];
     if (parsed->remove)
@@ -91,7 +102,7 @@ static int resolve_name(jobq__cli *cli)
 {
     jobq__cli_args *parsed = &cli->parsed;
     const char **name = parsed->filter.name ? &parsed->filter.name : &parsed->selector.name;
-    const jobq_name_lookup lookup = describe_name(cli);
+    const jobq_name_lookup lookup = build_name_lookup(cli);
     char full[JOBQ_JOB_NAME_SIZE];
     int rc;
 
@@ -105,18 +116,21 @@ static int resolve_name(jobq__cli *cli)
     return rc < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* The usage line tells which arguments are ids: all for "ID...", and the first for "ID". */
+/* Whether the i-th positional argument is an id. The command's usage line tells: all arguments are
+ * for "ID...", and the first is for "ID". */
 static bool is_id_argument(const jobq__cli *cli, size_t i)
 {
     const char *syntax = cli->command->arguments;
 
-    if (strstr(syntax, "FLOW")) /* or a queue */
+    /* In "QUEUE|FLOW", only the prefix tells the id of a flow (such as a batch) from a queue. */
+    if (strstr(syntax, "FLOW"))
         return strncmp(cli->parsed.args.items[i], JOBQ__FLOW_ID_PREFIX,
                        strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
     return strstr(syntax, "ID...") || (i == 0 && jobq__str_list_contains(syntax, "ID", 2));
 }
 
-/* All ids are resolved before the command acts, so that an ambiguous one changes nothing. */
+/* Replaces abbreviated ids with the full ones. All are resolved before the command acts, so that an
+ * ambiguous one changes nothing. */
 static int resolve_short_ids(jobq__cli *cli)
 {
     const char **items = cli->parsed.args.items;

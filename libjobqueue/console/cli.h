@@ -18,16 +18,18 @@
 #include "payload/json_writer.h"
 #include "util/buf.h"
 
+/* ALARM means that a monitoring command ran, and found a problem. */
 enum { JOBQ__EXIT_OK = 0, JOBQ__EXIT_FAILED = 1, JOBQ__EXIT_USAGE = 2, JOBQ__EXIT_ALARM = 3 };
 
-/* What a command does if the store's file does not exist: create it silently, create it and print a
- * notice, treat the store as empty, or fail. */
+/* What a command does if the store is a SQLite file that does not exist. */
 typedef enum {
-    JOBQ__IF_MISSING_CREATE,
-    JOBQ__IF_MISSING_WARN,
-    JOBQ__IF_MISSING_EMPTY,
+    JOBQ__IF_MISSING_CREATE, /* create it silently */
+    JOBQ__IF_MISSING_WARN,   /* create it, and print a notice */
+    JOBQ__IF_MISSING_EMPTY,  /* print a notice, and use an empty in-memory store */
     JOBQ__IF_MISSING_FAIL,
-    JOBQ__IF_MISSING_FAIL_IF_DEFAULT /* otherwise WARN: a service may start before the workers */
+    /* Fail if no DSN was given. With a DSN, act like WARN, because a service such as the dashboard
+     * may start before the workers have created the file. */
+    JOBQ__IF_MISSING_FAIL_IF_DEFAULT
 } jobq__if_missing;
 
 typedef struct {
@@ -56,7 +58,9 @@ typedef struct {
     /* Pushing and changing jobs */
     jobq__arg_list contexts, assignments; /* --context and --set */
     const char *to, *step, *signal_key;
-    bool dry_run, force, fresh, hard, without_undo;
+    bool dry_run, force, fresh;
+    bool hard;         /* cancel also interrupts running handlers */
+    bool without_undo; /* also delete jobs whose compensations (as in a saga) have not run */
 
     /* Pauses, limits and schedules */
     jobq_selector selector; /* --name, --tag, --arg and --group */
@@ -65,7 +69,7 @@ typedef struct {
     bool remove, pause_schedule, resume_schedule, run_schedule;
 
     /* work and restart */
-    const char *source; /* --exec, --bootstrap or --app */
+    const char *source; /* the code that runs the jobs: --exec, --bootstrap or --app */
     const char *name;
     jobq__arg_list queues;
     bool reload;
@@ -91,14 +95,15 @@ typedef struct {
     const char *program, *program_file; /* display name and argv[0] */
     const struct jobq__command *command;
     jobq__cli_args parsed;
-    jobq_conf *conf;   /* the command's library options; NULL if it accepts none */
-    jobq_queue *queue; /* set by jobq__cli_open */
+    jobq_conf *conf;   /* options for the library, such as --tries; NULL if the command has none */
+    jobq_queue *queue; /* the handle of the store and all its queues; set by jobq__cli_open */
     bool owns_queue;
     jobq__if_missing if_missing;
     bool store_missing; /* the store does not exist, and `queue` is an empty substitute */
     const char *display_dsn;
-    /* The command's result, which is discarded unless it prints JSON. The object ends when the
-     * command returns or prints a message. */
+    /* The JSON object to which the command writes its result. Without --json the writes have no
+     * effect, so they need no condition. The object is closed when the command returns, or before
+     * an error or notice that follows a complete member. */
     jobq__json *json;
     jobq__terminal terminal;
     jobq__arena arena; /* freed when the command returns */
@@ -106,8 +111,8 @@ typedef struct {
 
 /* These functions return 0, or print an error and return the exit code. */
 
-/* Opens or reopens cli->queue. It connects only to replace a short --name or short ids in
- * cli->parsed with the full ones, so read those afterwards. */
+/* Opens or reopens cli->queue, which connects on its first use. Also replaces an abbreviated --name
+ * or ids in cli->parsed with the full ones, so read those only after this call. */
 int jobq__cli_open(jobq__cli *cli);
 /* Appends a string to the list without copying it. */
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);

@@ -2,6 +2,14 @@
  *
  * The tables of commands and of their aliases, which drive parsing, help, the manual page and shell
  * completion. commands.h describes the members, and options.c lists the options of each command.
+ *
+ * `scope` selects the library options that a command also accepts, such as those of a push.
+ * `if_missing` says what it does if the store is a SQLite file that does not exist; by default it
+ * creates the file.
+ *
+ * In the help texts, a dead job has failed for good, and a blocked job is held back by a limit or
+ * pause. A flow is a chain, batch or graph of jobs. An undo reverses a part of a job, like a saga's
+ * compensation. A signal to a job is a named value for which its handler can wait.
  */
 #include "console/commands.h"
 
@@ -401,7 +409,8 @@ static const jobq__command commands[] = {
     },
 };
 
-/* The names of Laravel's queue commands, where they differ from ours. */
+/* The names of Laravel's queue commands, where they differ from ours. An alias implies its
+ * `option`. Any name may have the prefix "queue:", and with `needs_prefix` it must. */
 static const jobq__alias aliases[] = {
     {.name = "continue", .command = "resume"},
     {.name = "failed", .command = "jobs", .option = "--state=dead"},

@@ -29,20 +29,20 @@ typedef struct jobq__command {
      * arguments are ids, which the user may abbreviate. */
     const char *arguments;
     const char *summary;
-    const char *details; /* additional help text, or NULL */
-    int scope;           /* JOBQ_SCOPE_* of the library options it accepts, or 0 */
-    jobq__if_missing if_missing;
-    int min_args, max_args;     /* max_args may be JOBQ__ANY_NUMBER */
-    const char *exit_codes;     /* help text; NULL if there is only "0 success" */
-    int (*run)(jobq__cli *cli); /* returns the exit code */
+    const char *details;         /* additional help text, or NULL */
+    int scope;                   /* JOBQ_SCOPE_* of the library options it accepts, or 0 */
+    jobq__if_missing if_missing; /* what it does if the store's SQLite file does not exist */
+    int min_args, max_args;      /* max_args may be JOBQ__ANY_NUMBER */
+    const char *exit_codes;      /* help text; NULL if there is only "0 success" */
+    int (*run)(jobq__cli *cli);  /* returns the exit code */
 } jobq__command;
 
 /* Another name of a command. The list of commands in the help omits it. */
 typedef struct {
     const char *name; /* without the prefix "queue:" */
     const char *command;
-    const char *option; /* which the alias implies, or NULL */
-    bool needs_prefix;  /* the name alone would not say what it acts on */
+    const char *option; /* an option that it implies, such as "--state=dead", or NULL */
+    bool needs_prefix;  /* valid only with "queue:", because a bare "flush" would be vague */
 } jobq__alias;
 
 /* Return the i-th alias or command, or NULL past the end. */

@@ -59,7 +59,7 @@ static int flush_output(const jobq__cli *cli, int code)
 
 int jobq_console_parse_duration(const char *option, const char *text, double *seconds_out)
 {
-    if (jobq__duration_parse(text, strlen(text), 1, seconds_out))
+    if (jobq__duration_parse(text, strlen(text), /* unit_s */ 1, seconds_out))
         return 0;
     return jobq__error_invalid(option,
                                "option \"%s\" must be a number of seconds or " JOBQ__DURATION_FORMAT
@@ -81,12 +81,14 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = DEFAULT_PAGE_SIZE;
     cli.parsed.filter.size = sizeof(jobq_filter);
-    cli.parsed.max_backlog = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
+    cli.parsed.max_backlog = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1; /* not given */
 
+    /* The parser's errors need the terminal's settings before --no-color is known. */
     jobq__terminal_detect(&cli.terminal, /* no_color */ false);
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {
         jobq__terminal_detect(&cli.terminal, cli.parsed.no_color);
+        /* Commands write their JSON result unconditionally. Without a stream, it is discarded. */
         cli.json->out = jobq__cli_prints_json(&cli) ? stdout : NULL;
         code = run_command(&cli);
         jobq__json_end(cli.json);

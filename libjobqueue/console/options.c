@@ -4,6 +4,8 @@
  * here, and are stored in jobq__cli_args. Library options, such as --tries, come from the table in
  * config/ that DSNs, PHP and Python also use. The lookup functions describe both kinds as a
  * jobq__option_view, for the parser, the help and the completion scripts.
+ *
+ * The binding is the host program that embeds the command line: jobqueue, PHP or Python.
  */
 #include "console/options.h"
 
@@ -28,6 +30,9 @@ typedef struct jobq__cli_option cli_option;
 
 /* ---- setters --------------------------------------------------------------------------------- */
 
+/* A setter validates a value and stores it in the option's member of cli->parsed. It returns 0, or
+ * prints an error and returns the exit code. */
+
 static void *option_field(jobq__cli *cli, const cli_option *option)
 {
     return (char *)&cli->parsed + option->offset;
@@ -42,6 +47,7 @@ static int set_flag(jobq__cli *cli, const cli_option *option, const char *value)
 
 static int set_string(jobq__cli *cli, const cli_option *option, const char *value)
 {
+    /* Only source_option, below, has no name of its own. */
     if (*value == '\0')
         return jobq__cli_usage(cli, "option --%s must not be empty",
                                *option->name ? option->name : cli->binding.source_option);
@@ -74,7 +80,7 @@ static int set_minutes(jobq__cli *cli, const cli_option *option, const char *val
 {
     double n;
 
-    if (!jobq__duration_parse(value, strlen(value), 60, &n) || n < 1 || n > 24 * 60)
+    if (!jobq__duration_parse(value, strlen(value), /* unit_s */ 60, &n) || n < 1 || n > 24 * 60)
         return jobq__cli_usage(
             cli,
             "option \"--%s\" must be an integer from 1 to 1440, or " JOBQ__DURATION_FORMAT
@@ -84,9 +90,10 @@ static int set_minutes(jobq__cli *cli, const cli_option *option, const char *val
     return 0;
 }
 
-/* Positive values round to at least 1 ms, because 0 means "disabled" or "unlimited". */
-static int set_time(jobq__cli *cli, const cli_option *option, const char *value, const char *unit,
-                    double unit_ms)
+/* Stores a duration in milliseconds. A bare number counts in `unit`. Positive values round to at
+ * least 1 ms, because 0 means "disabled" or "unlimited". */
+static int set_duration(jobq__cli *cli, const cli_option *option, const char *value,
+                        const char *unit, double unit_ms)
 {
     const double ten_years_ms = 10.0 * 366 * 86400 * 1000;
     double n;
@@ -105,10 +112,11 @@ static int set_time(jobq__cli *cli, const cli_option *option, const char *value,
 
 static int set_seconds(jobq__cli *cli, const cli_option *option, const char *value)
 {
-    return set_time(cli, option, value, "seconds", 1000);
+    return set_duration(cli, option, value, "seconds", 1000);
 }
 
-/* Ignoring the first of two values would select other jobs than the user meant. */
+/* Sets a string, and rejects a repetition of the option. Ignoring the first of two values would
+ * select other jobs than the user meant. */
 static int set_once(jobq__cli *cli, const cli_option *option, const char *value)
 {
     if (*(const char **)option_field(cli, option))
@@ -122,15 +130,16 @@ static int set_filter(jobq__cli *cli, const cli_option *option, const char *valu
     return set_once(cli, option, value);
 }
 
-static int set_min_age(jobq__cli *cli, const cli_option *option, const char *value)
+static int set_older_than(jobq__cli *cli, const cli_option *option, const char *value)
 {
     cli->parsed.has_filter = cli->parsed.has_min_age = true;
     if (strcmp(option->name, "hours") == 0)
-        return set_time(cli, option, value, "hours", 3600 * 1000);
+        return set_duration(cli, option, value, "hours", 3600 * 1000);
     return set_seconds(cli, option, value);
 }
 
-static int set_max_age(jobq__cli *cli, const cli_option *option, const char *value)
+/* Rejects 0, which the filter would take as "any age". */
+static int set_newer_than(jobq__cli *cli, const cli_option *option, const char *value)
 {
     const int code = set_seconds(cli, option, value);
 
@@ -153,7 +162,7 @@ static int set_interval(jobq__cli *cli, const cli_option *option, const char *va
 {
     double seconds;
 
-    if (!jobq__duration_parse(value, strlen(value), 1, &seconds) || seconds < 0.1 ||
+    if (!jobq__duration_parse(value, strlen(value), /* unit_s */ 1, &seconds) || seconds < 0.1 ||
         seconds > 86400)
         return jobq__cli_usage(cli,
                                "option \"--%s\" must be a number of seconds from 0.1 to 86400, "
@@ -188,6 +197,10 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 #define SELECTOR_COMMANDS "pause resume limit"
 #define FIELD(member) offsetof(jobq__cli_args, member)
 
+/* Each entry has the name, placeholder, description, commands, member and setter. A name appears
+ * several times if its meaning depends on the command. For example, --tag is part of a filter,
+ * which finds existing jobs, or of a selector, which says to which jobs a pause or limit
+ * applies. */
 static const cli_option options[] = {
     {"to", "QUEUE", "the queue to which the jobs move", "move", FIELD(to), set_string},
     {"state", "STATE",
@@ -219,9 +232,9 @@ static const cli_option options[] = {
      FIELD(filter.search), set_filter},
     {"older-than", "DURATION",
      "only jobs that were pushed, or if dead died, at least this long ago", FILTER_COMMANDS,
-     FIELD(filter.older_than_ms), set_min_age},
+     FIELD(filter.older_than_ms), set_older_than},
     {"newer-than", "DURATION", "the opposite of --older-than", FILTER_COMMANDS,
-     FIELD(filter.newer_than_ms), set_max_age},
+     FIELD(filter.newer_than_ms), set_newer_than},
     {"all", NULL, "select jobs without a filter", ACTION_COMMANDS, FIELD(all), set_flag},
     {"dry-run", NULL, "show what would be done without changing anything", ACTION_COMMANDS,
      FIELD(dry_run), set_flag},
@@ -322,7 +335,7 @@ static const cli_option options[] = {
     {"man", NULL, NULL, "help", FIELD(man), set_flag},
     {"completion", "SHELL", NULL, "help", FIELD(completion), set_string},
     /* For the aliases that have the names of Laravel's commands. */
-    {"hours", "N", NULL, "forget", FIELD(filter.older_than_ms), set_min_age},
+    {"hours", "N", NULL, "forget", FIELD(filter.older_than_ms), set_older_than},
     {"max-after-colon", NULL, NULL, "status", FIELD(max_after_colon), set_flag},
 };
 
@@ -333,6 +346,7 @@ static const cli_option source_option = {"", "", "", "work forget", FIELD(source
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
+/* Copies a name, with dashes in place of underscores and spaces. */
 static void copy_dashed(char *out, size_t size, const char *name)
 {
     snprintf(out, size, "%s", name);
@@ -340,7 +354,7 @@ static void copy_dashed(char *out, size_t size, const char *name)
         *out = '-';
 }
 
-static void view_option(const cli_option *option, jobq__option_view *out)
+static void describe_console_option(const cli_option *option, jobq__option_view *out)
 {
     memset(out, 0, sizeof(*out));
     copy_dashed(out->name, sizeof(out->name), option->name);
@@ -351,14 +365,15 @@ static void view_option(const cli_option *option, jobq__option_view *out)
     out->section = option->commands == ALL_COMMANDS ? JOBQ__SECTION_GLOBAL : JOBQ__SECTION_COMMON;
 }
 
-static void view_source(const jobq_console *binding, jobq__option_view *out)
+static void describe_source_option(const jobq_console *binding, jobq__option_view *out)
 {
-    view_option(&source_option, out);
+    describe_console_option(&source_option, out);
     copy_dashed(out->name, sizeof(out->name), binding->source_option);
     copy_dashed(out->placeholder, sizeof(out->placeholder), binding->source_placeholder);
     out->description = binding->source_help;
 }
 
+/* Writes the help's placeholder for a type of library option: by default, the type in capitals. */
 static void type_placeholder(const char *type, char *out, size_t size)
 {
     static const struct {
@@ -377,6 +392,8 @@ static void type_placeholder(const char *type, char *out, size_t size)
             *out = (char)(*out - 'a' + 'A');
 }
 
+/* Gets the i-th library option of a scope, that is, of a place where options can be set, such as a
+ * worker or a push. */
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
 {
     jobq_option_info info;
@@ -407,7 +424,8 @@ static bool accepts_option(const jobq__command *command, const cli_option *optio
            jobq__str_list_contains(option->commands, command->name, strlen(command->name));
 }
 
-/* Only "work" can use the option if the host program cannot load an application separately. */
+/* Whether the command takes source_option. "forget" does only if the binding can load an
+ * application without running its worker. */
 static bool accepts_source(const jobq_console *binding, const jobq__command *command)
 {
     if (!command || !binding->source_option || !accepts_option(command, &source_option))
@@ -415,12 +433,14 @@ static bool accepts_source(const jobq_console *binding, const jobq__command *com
     return command->run == jobq__cmd_work || binding->load;
 }
 
-/* The order is: the source option, console options, library options. `i` counts down. */
+/* Gets the command's i-th visible option, or returns false past the end. The source option comes
+ * first, then the console options, then the library options. Each option that is passed over
+ * decrements `i`, so the wanted one is reached at 0. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out)
 {
     if (accepts_source(binding, command) && i-- == 0) {
-        view_source(binding, out);
+        describe_source_option(binding, out);
         if (command->run == jobq__cmd_forget)
             out->description = "use this application's store, and also erase its own records";
         return true;
@@ -428,12 +448,13 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
 
     for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
         if (options[k].description && accepts_option(command, &options[k]) && i-- == 0) {
-            view_option(&options[k], out);
+            describe_console_option(&options[k], out);
             return true;
         }
 
     if (!command || !command->scope || !jobq__option_in_scope(command->scope, i, out))
         return false;
+    /* A framework's work command counts the jobs of each child process, not of the whole worker. */
     if (binding->limits_per_child && strcmp(out->name, "max-jobs") == 0)
         out->description = "stop after this many jobs in one process";
     return true;
@@ -449,7 +470,7 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
     /* jobq__option_at skips the hidden options. */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(options); i++)
         if (accepts_option(command, &options[i]) && strcmp(options[i].name, name) == 0) {
-            view_option(&options[i], out);
+            describe_console_option(&options[i], out);
             return true;
         }
     return false;
@@ -464,6 +485,7 @@ const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *vie
 {
     const bool is_flag = !jobq__option_needs_value(view);
 
+    /* A flag's values are worth showing only if it also takes "auto", or is on by default. */
     if (is_flag && view->range && strstr(view->range, "auto"))
         return view->range;
     if (is_flag && view->default_value && strcmp(view->default_value, "true") == 0)

@@ -21,14 +21,14 @@ typedef struct {
     char placeholder[24]; /* "DURATION"; "" for a flag */
     const char *description;
     const char *default_value, *range;         /* NULL for console options */
-    const char *const *keywords;               /* as in jobq_option_info */
+    const char *const *keywords;               /* an enum's values, ending with NULL; or NULL */
     const char *conf_name;                     /* library option name; NULL for console options */
     const struct jobq__cli_option *definition; /* NULL for library options */
     jobq__option_section section;
 } jobq__option_view;
 
 /* Gets the command's i-th option, or the i-th global option if `command` is NULL. Returns false
- * past the end. */
+ * past the end. `binding` describes the host program, which may add an option such as --exec. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out);
 /* Gets the i-th library option of a scope (JOBQ_SCOPE_*, such as worker or push). Returns false

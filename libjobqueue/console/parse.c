@@ -2,6 +2,10 @@
  *
  * Parses argv into a command, options and positional arguments. Errors suggest a similar name, or
  * the command that a misplaced option belongs to.
+ *
+ * Options of the library, such as --tries, are stored in cli->conf, and those that only the command
+ * line has, such as --json, in cli->parsed. Unless noted, an int result is 0, or the exit code of
+ * an error that has already been printed.
  */
 #include "console/parse.h"
 
@@ -14,7 +18,7 @@
 
 /* ---- errors for unknown and misplaced options ------------------------------------------------ */
 
-static const char *next_candidate(void *user_data, size_t i)
+static const char *candidate_at(void *user_data, size_t i)
 {
     const jobq__arg_list *list = user_data;
 
@@ -24,38 +28,39 @@ static const char *next_candidate(void *user_data, size_t i)
 static const char *nearest_option(jobq__cli *cli, const char *name)
 {
     jobq__arg_list known = {0};
-    jobq__option_view view;
+    jobq__option_view option;
 
-    for (size_t i = 0; jobq__option_at(&cli->binding, cli->command, i, &view); i++)
-        if (jobq__arg_list_add(cli, &known, jobq__cli_format(cli, "%s", view.name)) != 0)
+    for (size_t i = 0; jobq__option_at(&cli->binding, cli->command, i, &option); i++)
+        if (jobq__arg_list_add(cli, &known, jobq__cli_format(cli, "%s", option.name)) != 0)
             return NULL;
-    return jobq__str_nearest(name, next_candidate, &known);
+    return jobq__str_nearest(name, candidate_at, &known);
 }
 
 /* Lists where the option is valid: commands, the DSN or handler registration. Returns "" if the
  * option is unknown. */
 static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq__buf *out)
 {
-    jobq__option_view view;
+    jobq__option_view option;
     const jobq__command *command;
     size_t i;
 
     for (i = 0; (command = jobq__command_at(i)) != NULL; i++)
-        if (jobq__option_find(cli, command, name, &view) && view.description) /* not hidden */
+        if (jobq__option_find(cli, command, name, &option) && option.description) /* not hidden */
             jobq__buf_addf(out, "%s\"%s\"", out->n ? ", " : "", command->name);
-    for (i = 0; jobq__option_in_scope(JOBQ_SCOPE_CONNECTION, i, &view); i++)
-        if (strcmp(view.name, name) == 0)
+    for (i = 0; jobq__option_in_scope(JOBQ_SCOPE_CONNECTION, i, &option); i++)
+        if (strcmp(option.name, name) == 0)
             jobq__buf_addf(out, "%sthe DSN (--dsn=\"...?%s=...\")", out->n ? ", " : "",
-                           view.conf_name);
-    for (i = 0; out->n == 0 && jobq__option_in_scope(JOBQ_SCOPE_HANDLER, i, &view); i++)
-        if (strcmp(view.name, name) == 0)
+                           option.conf_name);
+    for (i = 0; out->n == 0 && jobq__option_in_scope(JOBQ_SCOPE_HANDLER, i, &option); i++)
+        if (strcmp(option.name, name) == 0)
             jobq__buf_adds(out, "handlers (set it when registering the handler)");
     return jobq__buf_text(out);
 }
 
-/* Rejects --exec, --bootstrap or --app if it belongs to another host program. Returns 0 if `name`
- * is not such an option. */
-static int reject_source(jobq__cli *cli, const char *name)
+/* The jobqueue program, PHP and Python share this parser, but each has its own option to name the
+ * code that runs the jobs. Rejects such an option by saying whose it is. Returns 0 for other
+ * names. */
+static int reject_other_programs_option(jobq__cli *cli, const char *name)
 {
     static const struct {
         const char *name, *owner;
@@ -72,6 +77,7 @@ static int reject_source(jobq__cli *cli, const char *name)
     return 0;
 }
 
+/* Prints the most helpful error for an option that the command does not accept. */
 static int reject_option(jobq__cli *cli, const char *name)
 {
     jobq__buf buffer = {0};
@@ -79,6 +85,7 @@ static int reject_option(jobq__cli *cli, const char *name)
     const char *nearest = nearest_option(cli, name);
 
     jobq__buf_free(&buffer);
+    /* Celery's users will try --concurrency, which here is an option of "limit". */
     if (cli->command && strcmp(cli->command->name, "work") == 0 && strcmp(name, "concurrency") == 0)
         return jobq__cli_usage(cli, "unknown option --concurrency, did you mean --processes?");
     if (*uses && cli->command)
@@ -87,7 +94,7 @@ static int reject_option(jobq__cli *cli, const char *name)
     if (*uses)
         return jobq__cli_usage(
             cli, "option --%s must come after the command; it is an option of %s", name, uses);
-    if (reject_source(cli, name))
+    if (reject_other_programs_option(cli, name))
         return JOBQ__EXIT_USAGE;
     if (nearest)
         return jobq__cli_usage(cli, "unknown option --%s, did you mean --%s?", name, nearest);
@@ -116,42 +123,43 @@ static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
     return is_work && strcmp(name, "delay") == 0 ? "backoff" : name;
 }
 
-static int set_conf(jobq__cli *cli, const jobq__option_view *view, const char *value)
+static int set_library_option(jobq__cli *cli, const jobq__option_view *option, const char *value)
 {
-    if (jobq_conf_set(cli->conf, view->name, value, strlen(value)) < 0)
+    if (jobq_conf_set(cli->conf, option->name, value, strlen(value)) < 0)
         return jobq__cli_fail(cli);
     return 0;
 }
 
-/* `next` is the following argument. *consumed_next_out is set if it was consumed as the value. */
+/* Parses and stores "name=value" or "name", given without the dashes. `next` is the following
+ * argument, or NULL. *consumed_next_out is set if it was consumed as the value. */
 static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
                              bool *consumed_next_out)
 {
     const char *equals = strchr(arg, '='), *value;
-    jobq__option_view view;
-    char name[sizeof(view.name)];
+    jobq__option_view option;
+    char name[sizeof(option.name)];
     size_t n = equals ? (size_t)(equals - arg) : strlen(arg);
 
     if (n >= sizeof(name))
         return jobq__cli_usage(cli, "unknown option --%.60s...", arg);
     memcpy(name, arg, n);
     name[n] = '\0';
-    if (!jobq__option_find(cli, cli->command, resolve_option_alias(cli, name), &view))
+    if (!jobq__option_find(cli, cli->command, resolve_option_alias(cli, name), &option))
         return reject_option(cli, name);
 
     value = equals ? equals + 1 : NULL;
-    if (!value && jobq__option_needs_value(&view)) {
+    if (!value && jobq__option_needs_value(&option)) {
         if (!next || (strncmp(next, "--", 2) == 0))
             return jobq__cli_usage(cli, "option --%s needs a value: --%s=%s", name, name,
-                                   view.placeholder);
+                                   option.placeholder);
         value = next;
         *consumed_next_out = true;
     }
-    if (view.conf_name)
-        return set_conf(cli, &view, value ? value : "true"); /* a bare flag means true */
-    if (value && !*view.placeholder)
+    if (option.conf_name) /* a bare flag means true */
+        return set_library_option(cli, &option, value ? value : "true");
+    if (value && !jobq__option_needs_value(&option))
         return jobq__cli_usage(cli, "option --%s takes no value", name);
-    return jobq__option_apply(cli, &view, value);
+    return jobq__option_apply(cli, &option, value);
 }
 
 static int reject_command(jobq__cli *cli, const char *name)
@@ -164,6 +172,8 @@ static int reject_command(jobq__cli *cli, const char *name)
                            cli->program);
 }
 
+/* Sets cli->command, and creates cli->conf if the command accepts library options. An alias may
+ * imply an option: "failed" is "jobs --state=dead". */
 static int parse_command(jobq__cli *cli, const char *name)
 {
     const jobq__alias *alias = jobq__alias_find(name);

@@ -5,8 +5,11 @@
  * action, and prints totals such as "3 retried, 1 skipped". Skipped and unknown jobs result in exit
  * code 1.
  *
- * An erasure is "forget --state=any" with a tag, argument, group or search. It deletes all that is
- * stored about a person's jobs.
+ * A dead job has failed for good. A flow is a chain, batch or graph of jobs, and its id can stand
+ * for its jobs. An undo is a function that reverses a part of a job, like a saga's compensation.
+ *
+ * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
+ * Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/flow.h>
@@ -35,29 +38,33 @@ static const action_command forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetti
                                       "Permanently delete"};
 static const action_command move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
 
-/* Ids for which there was nothing to do. */
+/* Counts the ids for which the library found nothing: jobs that are unknown, and flows that have no
+ * dead jobs. */
 typedef struct {
     int64_t jobs, flows;
 } unknown_ids;
 
-static int apply(jobq__cli *cli, const action_command *command, jobq_action *action,
-                 jobq__progress progress)
+/* Lets the library apply the action, which sets action->affected and action->skipped. */
+static int apply_with_progress(jobq__cli *cli, const action_command *command, jobq_action *action,
+                               jobq__progress progress)
 {
     int rc;
 
     action->progress = jobq__progress_show;
     action->user_data = &progress;
-    /* A cleanup by age also deletes what has expired, in case no worker does. */
+    /* "forget --older-than" also deletes the jobs whose retention has expired, in case no worker is
+     * running to do that. */
     if (command == &forget && cli->parsed.has_min_age)
         rc = jobq_queue_prune(cli->queue, &cli->parsed.filter, action);
     else
         rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, action);
     action->user_data = NULL;
     jobq__progress_end(&progress);
-    /* The totals report the skipped jobs. */
+    /* JOBQ_EINCOMPLETE means that jobs were skipped, which the totals will report. */
     return rc < 0 && rc != JOBQ_EINCOMPLETE ? jobq__cli_fail(cli) : 0;
 }
 
+/* Without --state, retry and forget select dead jobs, and the other commands waiting ones. */
 static bool selects_only_dead(const action_command *command, const jobq_filter *filter)
 {
     if (filter->state)
@@ -65,7 +72,8 @@ static bool selects_only_dead(const action_command *command, const jobq_filter *
     return command == &retry || command == &forget;
 }
 
-/* On a terminal, a dry run provides the total for the progress bar and the confirmation. */
+/* Applies the action to the jobs that match the filter. On a terminal, a dry run first counts them
+ * into action->affected, for the confirmation and the progress bar. */
 static int apply_to_filter(jobq__cli *cli, const action_command *command, jobq_action *action)
 {
     const bool needs_confirmation =
@@ -76,7 +84,7 @@ static int apply_to_filter(jobq__cli *cli, const action_command *command, jobq_a
         code = jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs");
     if (code == 0 && cli->terminal.tty_err && !action->dry_run) {
         action->dry_run = true;
-        code = apply(cli, command, action, jobq__cli_progress(cli, "counting", 0));
+        code = apply_with_progress(cli, command, action, jobq__cli_progress(cli, "counting", 0));
         action->dry_run = false;
     }
     if (code)
@@ -88,11 +96,12 @@ static int apply_to_filter(jobq__cli *cli, const action_command *command, jobq_a
         jobq__cli_notice(cli, "nothing was %s", command->done_label);
         return JOBQ__EXIT_FAILED;
     }
-    return apply(cli, command, action,
-                 jobq__cli_progress(cli, command->progress_label, action->affected));
+    return apply_with_progress(cli, command, action,
+                               jobq__cli_progress(cli, command->progress_label, action->affected));
 }
 
-/* The library reports a job that is only in the history as unknown. */
+/* Whether the job has succeeded. This also searches the history of recently done jobs, which an
+ * action does not, so that such a job need not be reported as unknown. */
 static bool is_done(jobq__cli *cli, const char *id)
 {
     jobq_info *job = NULL;
@@ -103,7 +112,8 @@ static bool is_done(jobq__cli *cli, const char *id)
     return result;
 }
 
-static void explain_result(jobq__cli *cli, const jobq_action *action, size_t i)
+/* Prints why the action failed for its i-th id. Prints nothing if it succeeded. */
+static void print_id_error(jobq__cli *cli, const jobq_action *action, size_t i)
 {
     if (action->kind == JOBQ_ACTION_RETRY && action->results[i] == JOBQ_ENOTFOUND &&
         is_done(cli, action->ids[i]))
@@ -119,8 +129,10 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
 
     action->ids = args->items;
     action->id_count = args->count;
+    /* A move has no result for each id. It reports only totals, as for a filter. */
     if (action->kind == JOBQ_ACTION_MOVE)
-        return apply(cli, &move, action, jobq__cli_progress(cli, move.progress_label, 0));
+        return apply_with_progress(cli, &move, action,
+                                   jobq__cli_progress(cli, move.progress_label, 0));
     action->results = jobq__arena_alloc(&cli->arena, args->count * sizeof(int));
     if (!action->results)
         return jobq__cli_out_of_memory(cli);
@@ -133,7 +145,7 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
             unknown->flows++;
         else
             unknown->jobs++;
-        explain_result(cli, action, i);
+        print_id_error(cli, action, i);
     }
     return 0;
 }
@@ -141,7 +153,7 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
 static int apply_to_selection(jobq__cli *cli, const action_command *command, jobq_action *action,
                               unknown_ids *unknown)
 {
-    if (cli->parsed.assignments.count > 0) {
+    if (cli->parsed.assignments.count > 0) { /* "retry --set", which takes exactly one job */
         action->affected = 1;
         return jobq__cmd_retry_edited(cli);
     }
@@ -149,7 +161,8 @@ static int apply_to_selection(jobq__cli *cli, const action_command *command, job
                                   : apply_to_filter(cli, command, action);
 }
 
-/* "3 retried, 1 skipped, 1 unknown". Skipped ids have already been explained one by one. */
+/* Prints a line such as "3 retried, 1 skipped, 1 unknown". If the action has `results`, the reasons
+ * for skipping have already been printed for each id. */
 static void print_totals(jobq__cli *cli, const action_command *command, const jobq_action *action,
                          unknown_ids unknown)
 {
@@ -169,7 +182,7 @@ static void print_totals(jobq__cli *cli, const action_command *command, const jo
 }
 
 /* Warns if the moved jobs will not run. The move has succeeded, so errors are ignored here. */
-static void note_idle_target(jobq__cli *cli, const char *to)
+static void warn_if_target_idle(jobq__cli *cli, const char *to)
 {
     int64_t stats[JOBQ_STATS];
     jobq_workers *workers;
@@ -204,7 +217,7 @@ static int run_action(jobq__cli *cli, const action_command *command)
         return code;
 
     if (action.to && action.affected)
-        note_idle_target(cli, action.to);
+        warn_if_target_idle(cli, action.to);
     if (jobq__cli_prints_text(cli))
         print_totals(cli, command, &action, unknown);
     jobq__json_int(cli->json, command->done_label, action.affected);
@@ -216,14 +229,16 @@ static int run_action(jobq__cli *cli, const action_command *command)
 
     if (action.skipped || unknown.jobs || unknown.flows || cli->store_missing)
         return JOBQ__EXIT_FAILED;
-    /* A script repeats an erasure until it succeeds, so it fails only if something stays. */
+    /* Matching no job is a failure, except for an erasure of a person's data: "forget --state=any"
+     * with a tag, argument, group or search. A script repeats that until it succeeds, so it must
+     * succeed when nothing is left. */
     return action.affected || jobq__action_is_erasure(&action, &parsed->filter) ? JOBQ__EXIT_OK
                                                                                 : JOBQ__EXIT_FAILED;
 }
 
 /* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
  * user is told how to run those too. */
-static void note_retrying_jobs(jobq__cli *cli)
+static void print_retrying_hint(jobq__cli *cli)
 {
     jobq_action count = {
         .kind = JOBQ_ACTION_RETRY, .all = true, .dry_run = true, .budget_ms = 1000};
@@ -248,12 +263,13 @@ int jobq__cmd_retry(jobq__cli *cli)
     code = run_action(cli, &retry);
     if (code != JOBQ__EXIT_USAGE && cli->queue && parsed->has_filter && !parsed->filter.state &&
         jobq__cli_prints_text(cli))
-        note_retrying_jobs(cli);
+        print_retrying_hint(cli);
     return code;
 }
 
-/* An application can register a callback that deletes its own records of erased jobs. Only its own
- * queue handle has that callback. Returns an exit code. */
+/* Loads the application that --bootstrap or --app names, so that jobq__cli_open uses the queue
+ * handle of its worker. Only that handle has the application's callback for deleting its own
+ * records of erased jobs. The binding is the host program, PHP or Python. */
 static int load_application(jobq__cli *cli)
 {
     jobq_console *binding = &cli->binding;
@@ -291,7 +307,9 @@ int jobq__cmd_move(jobq__cli *cli)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static const char *describe_request(jobq__cli *cli, const char *id)
+/* Says what will happen to a job that could not be cancelled at once, because it is running or has
+ * undos to run. --hard interrupts a running handler instead of asking it to stop. */
+static const char *describe_pending_cancellation(jobq__cli *cli, const char *id)
 {
     jobq_undo_state undo;
 
@@ -321,7 +339,7 @@ static int cancel_by_id(jobq__cli *cli)
             return jobq__cli_fail(cli);
         else if (jobq__cli_prints_text(cli))
             printf("%s: %s\n", label,
-                   rc == JOBQ_CANCELLED ? "cancelled" : describe_request(cli, id));
+                   rc == JOBQ_CANCELLED ? "cancelled" : describe_pending_cancellation(cli, id));
         cancelled += rc == JOBQ_CANCELLED;
         requested += rc == JOBQ_CANCEL_PENDING;
         unknown += rc == JOBQ_ENOTFOUND;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option --breakdown of "jobs", which prints what the jobs have in common.
+ * "jobs --breakdown": instead of listing the matching jobs, counts them by state, queue, name,
+ * argument, tag and so on. Each row is one value of one field, such as the queue "mail", with its
+ * share of the jobs. A '>' before a column title aligns it right.
  */
 #include "console/cmd/breakdown.h"
 
@@ -25,8 +27,8 @@ static void add_row(jobq__table *t, jobq__cli *cli, const jobq_breakdown_value *
     jobq__table_add(t, is_running ? "running" : jobq__cli_sanitize(cli, value->text));
 }
 
-/* Arguments and tags have many values, most of which say nothing about the list. */
-static bool is_rare_label(const jobq_breakdown_value *value, int64_t total)
+/* Arguments and tags often differ for every job, so the table leaves out their rare values. */
+static bool is_rare_arg_or_tag(const jobq_breakdown_value *value, int64_t total)
 {
     return (value->jobs == 1 || 100 * value->jobs < MIN_PERCENT * total) &&
            (strcmp(value->field, "arg") == 0 || strcmp(value->field, "tag") == 0);
@@ -38,7 +40,7 @@ static void print_table(jobq__cli *cli, const jobq_breakdown *breakdown)
 
     jobq__table_begin(&t, cli, ">JOBS", ">SHARE", ">PAYLOADS", "BY", "VALUE", (char *)NULL);
     for (size_t i = 0; i < breakdown->count; i++)
-        if (!is_rare_label(&breakdown->values[i], breakdown->jobs))
+        if (!is_rare_arg_or_tag(&breakdown->values[i], breakdown->jobs))
             add_row(&t, cli, &breakdown->values[i], breakdown->jobs);
     jobq__table_end(&t);
 }

@@ -3,6 +3,12 @@
  * The pause, resume, restart, stop, signal and clear commands. They return once the store is
  * updated, without waiting for workers to react. A selector (--name, --tag, --arg or --group)
  * restricts a pause to some of a queue's jobs.
+ *
+ * "pause --all" sets the global pause, which is separate from those of single queues. A queue name
+ * of NULL stands for it. "signal" sends a named value for which a job can wait, not a Unix signal.
+ *
+ * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
+ * Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -48,8 +54,8 @@ static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
     return jobq__cli_split_arguments(cli, queues);
 }
 
-/* The global pause cannot select jobs. With a selector, --all therefore stands for each queue that
- * the store has now. */
+/* If --all is combined with a selector, replaces `queues` with all queues that the store has now.
+ * The global pause cannot be used then, because it cannot have a selector. */
 static int expand_all(jobq__cli *cli, jobq__arg_list *queues)
 {
     if (!cli->parsed.all || !jobq__selector_label(cli, cli->parsed.selector))
@@ -58,25 +64,28 @@ static int expand_all(jobq__cli *cli, jobq__arg_list *queues)
     return jobq__cli_list_queues(cli, queues);
 }
 
-static const char *queue_label(jobq__cli *cli, const char *queue)
+/* Names what is paused or resumed, such as "mail", "mail tag vip" or "all queues". `subject` is a
+ * queue, a worker or NULL. */
+static const char *pause_label(jobq__cli *cli, const char *subject)
 {
     const char *jobs = jobq__selector_label(cli, cli->parsed.selector);
 
     if (jobs)
-        return jobq__cli_format(cli, "%s %s", jobq__cli_sanitize(cli, queue), jobs);
-    return queue ? jobq__cli_sanitize(cli, queue) : "all queues";
+        return jobq__cli_format(cli, "%s %s", jobq__cli_sanitize(cli, subject), jobs);
+    return subject ? jobq__cli_sanitize(cli, subject) : "all queues";
 }
 
-static void print_pause(jobq__cli *cli, const char *queue, bool pause)
+static void print_pause(jobq__cli *cli, const char *subject, bool pause)
 {
     if (pause && cli->parsed.ttl_ms)
-        printf("%s: paused for %s\n", queue_label(cli, queue),
+        printf("%s: paused for %s\n", pause_label(cli, subject),
                jobq__cli_duration(cli, cli->parsed.ttl_ms));
     else
-        printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
+        printf("%s: %s\n", pause_label(cli, subject), pause ? "paused" : "resumed");
 }
 
-/* The pauses of other names, tags and groups may still hold some of the resumed jobs. */
+/* After a resume, lists the queue's pauses with other selectors, because they may still hold back
+ * some of the resumed jobs. */
 static int print_remaining_pauses(jobq__cli *cli, const char *queue)
 {
     jobq_limits *pauses;
@@ -88,7 +97,8 @@ static int print_remaining_pauses(jobq__cli *cli, const char *queue)
     return 0;
 }
 
-/* Adds the queue to `changed`, unless --all passes over it because it has no such pause. */
+/* Pauses or resumes one queue, prints the result, and adds the queue to `changed`. "resume --all"
+ * silently skips a queue that has no pause with the given selector. */
 static int change_pause(jobq__cli *cli, const char *queue, bool pause, jobq__arg_list *changed)
 {
     size_t n = queue ? strlen(queue) : 0;
@@ -109,7 +119,8 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause, jobq__arg
     return pause ? 0 : print_remaining_pauses(cli, queue);
 }
 
-static void write_pause(jobq__cli *cli, bool pause)
+/* A pause without a time limit has the "ttl" null, for which the writer takes -1. */
+static void write_pause_json(jobq__cli *cli, bool pause)
 {
     jobq__json_bool(cli->json, "paused", pause);
     if (pause)
@@ -137,10 +148,12 @@ static int change_worker_pause(jobq__cli *cli, bool pause)
     if (jobq__cli_prints_text(cli))
         print_pause(cli, parsed->worker, pause);
     jobq__json_string(cli->json, "worker", parsed->worker);
-    write_pause(cli, pause);
+    write_pause_json(cli, pause);
     return JOBQ__EXIT_OK;
 }
 
+/* Writes the JSON result for the queues that were changed. Fails if there are none, which can
+ * happen only with --all and a selector. */
 static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pause)
 {
     if (queues->count == 0) {
@@ -156,7 +169,7 @@ static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pau
         jobq__json_string(cli->json, NULL, queues->items[i]);
     jobq__json_close(cli->json, ']');
     jobq__json_bool(cli->json, "all", cli->parsed.all);
-    write_pause(cli, pause);
+    write_pause_json(cli, pause);
     return JOBQ__EXIT_OK;
 }
 
@@ -172,7 +185,7 @@ static int change_pauses(jobq__cli *cli, bool pause)
     if (code)
         return code;
 
-    /* Each queue is changed, or reported, even if an earlier one stays paused. */
+    /* A failure for one queue does not stop the others, unless it is a usage error. */
     for (size_t i = 0; i < queues.count && code != JOBQ__EXIT_USAGE; i++) {
         const int result = change_pause(cli, queues.items[i], pause, &changed);
 
@@ -197,6 +210,7 @@ int jobq__cmd_resume(jobq__cli *cli)
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
+/* Asks the workers of `queue` (NULL for all) to restart; with --name, only those of that name. */
 static int restart_selected(jobq__cli *cli, const char *queue)
 {
     const char *name = cli->parsed.name;
@@ -206,7 +220,6 @@ static int restart_selected(jobq__cli *cli, const char *queue)
     return rc < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
 }
 
-/* The generation is the number of requests to restart all workers. */
 int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);
@@ -226,6 +239,7 @@ int jobq__cmd_restart(jobq__cli *cli)
     if (code)
         return code;
 
+    /* The JSON result has the generation: how often all workers have been asked to restart. */
     generation = jobq_queue_restart_mark(cli->queue).generation;
     if (generation < 0)
         return jobq__cli_fail(cli);
@@ -258,6 +272,7 @@ int jobq__cmd_stop(jobq__cli *cli)
 
 /* ---- signal ---------------------------------------------------------------------------------- */
 
+/* The command's arguments are the job's id, the signal's name and optionally a JSON value. */
 static int send_signal(jobq__cli *cli, jobq_writer *writer)
 {
     const jobq__arg_list *args = &cli->parsed.args;
@@ -299,7 +314,10 @@ int jobq__cmd_signal(jobq__cli *cli)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared, int *incomplete_code)
+/* Deletes the waiting jobs of one queue after confirmation, and adds their number to *cleared. If
+ * some jobs are skipped, it prints the error and stores the exit code in *incomplete_code, but
+ * returns 0, so that the other queues are still cleared. */
+static int clear_queue(jobq__cli *cli, const char *queue, int64_t *cleared, int *incomplete_code)
 {
     const char *label = jobq__cli_sanitize(cli, queue);
     jobq__progress progress;
@@ -321,7 +339,7 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared, int *i
     progress = jobq__cli_progress(cli, "clearing", waiting);
     rc = jobq_queue_clear_with(cli->queue, queue, strlen(queue), &action);
     jobq__progress_end(&progress);
-    if (rc == JOBQ_EINCOMPLETE) { /* the other queues are still cleared */
+    if (rc == JOBQ_EINCOMPLETE) {
         *incomplete_code = jobq__cli_fail(cli);
         return 0;
     }
@@ -345,7 +363,7 @@ int jobq__cmd_clear(jobq__cli *cli)
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
-        code = clear_one(cli, queues.items[i], &cleared, &incomplete_code);
+        code = clear_queue(cli, queues.items[i], &cleared, &incomplete_code);
     code = code ? code : incomplete_code;
     if (code == 0)
         jobq__json_int(cli->json, "cleared", cleared);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists and shows flows: chains, batches and graphs of jobs, which are called members. A table
- * title that starts with '>' is aligned to the right.
+ * The commands for flows. A flow is a chain, batch or graph of jobs. Those jobs are its members,
+ * and each has a key, which names it within the flow. "flows" lists the flows, while "jobs", "show"
+ * and "wait" come here when they are given the id of one.
+ *
+ * Functions return an exit code. Writes to cli->json have no effect without --json. A '>' before a
+ * column title aligns it right.
  */
 #include "console/cmd/flows.h"
 
@@ -95,16 +99,19 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
     jobq__table_end(&t);
 }
 
-/* Returns the exit code. */
+/* Prints a page of members, and fails if it is empty. Only a full page can be followed by another,
+ * whose cursor is the position of this page's last member. */
 static int print_page(jobq__cli *cli, const jobq_flow_members *members)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const jobq_flow_member *last = jobq_flow_members_get(members, (size_t)parsed->limit - 1);
+    const jobq_flow_member *last_of_full_page =
+        jobq_flow_members_get(members, (size_t)parsed->limit - 1);
     const int code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
     const jobq_flow_member *member;
     char next[24];
 
-    jobq__format(next, sizeof(next), "%" PRId64, last ? last->position : 0);
+    jobq__format(next, sizeof(next), "%" PRId64,
+                 last_of_full_page ? last_of_full_page->position : 0);
     jobq__json_open(cli->json, "members", '[');
     for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
         jobq__json_open(cli->json, NULL, '{');
@@ -112,13 +119,13 @@ static int print_page(jobq__cli *cli, const jobq_flow_members *members)
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
-    jobq__json_string(cli->json, "next", last ? next : NULL);
+    jobq__json_string(cli->json, "next", last_of_full_page ? next : NULL);
     if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
         print_members(cli, members);
     else if (jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "no members%s",
                          parsed->filter.state || parsed->after ? " match" : "");
-    if (last && jobq__cli_prints_text(cli))
+    if (last_of_full_page && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "for the next page, use --after=%s", next);
     return code;
 }
@@ -128,7 +135,7 @@ int jobq__flow_list_members(jobq__cli *cli)
     const jobq__cli_args *parsed = &cli->parsed;
     const size_t limit = (size_t)parsed->limit;
     jobq_flow_members *members;
-    int64_t after = -1;
+    int64_t after = -1; /* positions start at 0 */
     const char *id;
     int code, rc;
 
@@ -205,6 +212,7 @@ int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms)
     const int rc = jobq_queue_wait_flow(cli->queue, id, strlen(id), timeout_ms, &status);
     const int code = rc < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
 
+    /* JOBQ_EDEAD means that the flow has ended without success. It has a status then, too. */
     if (rc == 0 || rc == JOBQ_EDEAD)
         print_status(cli, &status);
     return code;

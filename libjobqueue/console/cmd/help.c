@@ -3,6 +3,8 @@
  * The help command, which describes the commands, the library's options or the version. Its text
  * comes from the command and option tables. `cli->binding` describes the host program (jobqueue,
  * PHP or Python).
+ *
+ * Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -27,7 +29,7 @@ static const struct {
               {JOBQ_SCOPE_FLOW, "flow"}};
 enum { SCOPE_COUNT = JOBQ_ARRAY_LENGTH(scopes) };
 
-static void print_config_json(jobq__cli *cli)
+static void write_library_options_json(jobq__cli *cli)
 {
     jobq_option_info option;
     jobq__json_open(cli->json, "options", '[');
@@ -58,7 +60,7 @@ static const char *format_scopes(jobq__cli *cli, int set)
     return list;
 }
 
-static void print_config(jobq__cli *cli)
+static void print_library_options(jobq__cli *cli)
 {
     bool color = cli->terminal.color_out;
     jobq_option_info option;
@@ -78,9 +80,9 @@ static void print_config(jobq__cli *cli)
 
 static int show_options(jobq__cli *cli)
 {
-    print_config_json(cli);
+    write_library_options_json(cli);
     if (jobq__cli_prints_text(cli))
-        print_config(cli);
+        print_library_options(cli);
     return JOBQ__EXIT_OK;
 }
 
@@ -107,6 +109,8 @@ static int show_version(jobq__cli *cli)
 
 /* ---- help [COMMAND] -------------------------------------------------------------------------- */
 
+/* Prints the command's options of one section, or nothing if it has none. --dsn is left out if the
+ * application has already created its worker, which then determines the store. */
 static void print_options(jobq__cli *cli, const jobq__command *command,
                           jobq__option_section section)
 {
@@ -179,6 +183,7 @@ static void print_command(jobq__cli *cli, const jobq__command *command)
            command->exit_codes ? command->exit_codes : "0 success");
 }
 
+/* Answers "help NAME", where NAME is a command, "options" or "version". Returns the exit code. */
 static int show_subject(jobq__cli *cli, const char *name)
 {
     const jobq__command *command = jobq__command_find(name);

@@ -3,6 +3,12 @@
  * The read-only commands "jobs", which lists one page of the jobs that match a filter, and "show",
  * which prints one job. In a table's titles, '>' aligns a column to the right, and '?' omits it if
  * it is empty.
+ *
+ * A dead job has failed for good. A blocked job is held back by a limit or a pause. A reserved job
+ * is held by a worker, and is shown as running. Both commands pass the id of a flow (a chain, batch
+ * or graph of jobs) on to flows.c.
+ *
+ * An int result is an exit code. Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/history.h>
@@ -19,8 +25,9 @@
 #include "console/options.h"
 #include "util/str.h"
 
-/* Says how far back done jobs can be found. `queue` is NULL for all. */
-static void print_history_reach(jobq__cli *cli, const char *queue)
+/* Says how far back done jobs can be found. Most of them remain only as summaries in the history,
+ * whose size is limited. `queue` is NULL for all queues. */
+static void print_history_range(jobq__cli *cli, const char *queue)
 {
     jobq_history history;
 
@@ -39,6 +46,7 @@ static void print_history_reach(jobq__cli *cli, const char *queue)
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
+/* A job is snoozed (put back for later) when a worker has no handler for it. */
 static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
     return jobq_info_number(info, JOBQ_INFO_SNOOZED) ? "snoozed: no matching handler yet"
@@ -60,27 +68,30 @@ static const struct {
 
 typedef struct {
     jobq__table table;
-    int layout;               /* the jobq_state of all listed jobs, or SEVERAL_STATES */
+    int listed_state;         /* the jobq_state of all listed jobs, or SEVERAL_STATES */
     jobq_workers *workers;    /* loaded for the first running job */
     bool may_have_prefetched; /* a job is reserved, but not known to have started */
 } job_table;
 
-static void begin_table(job_table *t, jobq__cli *cli, int layout)
+static void begin_table(job_table *t, jobq__cli *cli, int listed_state)
 {
-    *t = (job_table){.layout = layout};
+    *t = (job_table){.listed_state = listed_state};
     jobq__table_begin(&t->table, cli, "ID", "QUEUE", "NAME", "?STATE",
-                      layout == JOBQ_DEAD ? ">ATTEMPTS" : ">ATTEMPT", ">SIZE",
-                      time_columns[layout].title, "?REASON", "?WORKER", "?PRIORITY", "?GROUP",
+                      listed_state == JOBQ_DEAD ? ">ATTEMPTS" : ">ATTEMPT", ">SIZE",
+                      time_columns[listed_state].title, "?REASON", "?WORKER", "?PRIORITY", "?GROUP",
                       "?KEPT UNTIL", "?ARGUMENTS", "?TAGS", "?LAST ERROR", (char *)NULL);
 }
 
+/* Returns the STATE cell, which is empty if all listed jobs have the same state. A running job
+ * always has one, with its run time if known. For that, this loads t->workers and updates
+ * t->may_have_prefetched. */
 static const char *format_state(job_table *t, jobq__cli *cli, const jobq_info *info)
 {
     const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
     int64_t ms;
 
     if (state != JOBQ_RESERVED)
-        return t->layout == SEVERAL_STATES ? jobq_state_name(state) : "";
+        return t->listed_state == SEVERAL_STATES ? jobq_state_name(state) : "";
     if (!t->workers && jobq__cli_prints_text(cli))
         jobq_queue_workers(cli->queue, &t->workers); /* after a failure, the time is unknown */
     ms = jobq__running_ms(t->workers, info);
@@ -101,10 +112,12 @@ static const char *format_tags(jobq__cli *cli, const jobq_info *info)
     return list;
 }
 
+/* Adds the cells in the order of begin_table's titles. A column that does not matter for the listed
+ * state gets empty cells, which hides it. */
 static void add_row(job_table *out, jobq__cli *cli, const jobq_info *info)
 {
     const long long priority = jobq_info_number(info, JOBQ_INFO_PRIORITY);
-    const int layout = out->layout;
+    const int listed_state = out->listed_state;
     jobq__table *t = &out->table;
 
     jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_ID));
@@ -113,18 +126,20 @@ static void add_row(job_table *out, jobq__cli *cli, const jobq_info *info)
     jobq__table_add(t, format_state(out, cli, info));
     jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     jobq__table_add(t, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
-    jobq__table_add(t, jobq__job_time(cli, info, time_columns[layout].field));
+    jobq__table_add(t, jobq__job_time(cli, info, time_columns[listed_state].field));
     jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_REASON));
-    jobq__table_add(t, layout == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
-                                               : "");
-    jobq__table_add(t, layout == JOBQ_READY && priority ? jobq__cli_format(cli, "%lld", priority)
-                                                        : "");
-    jobq__table_add(t, layout == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP) : "");
-    jobq__table_add(t,
-                    layout == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
+    jobq__table_add(
+        t, listed_state == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY) : "");
+    jobq__table_add(
+        t, listed_state == JOBQ_READY && priority ? jobq__cli_format(cli, "%lld", priority) : "");
+    jobq__table_add(t, listed_state == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP)
+                                                    : "");
+    jobq__table_add(
+        t, listed_state == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
     jobq__table_add(t, jobq__summarize_arguments(cli, info));
-    jobq__table_add(t,
-                    layout == SEVERAL_STATES || layout == JOBQ_DEAD ? "" : format_tags(cli, info));
+    jobq__table_add(t, listed_state == SEVERAL_STATES || listed_state == JOBQ_DEAD
+                           ? ""
+                           : format_tags(cli, info));
     jobq__table_add(t, format_last_error(cli, info));
 }
 
@@ -138,18 +153,18 @@ static void end_table(job_table *t, jobq__cli *cli)
             "a running job has no time until a heartbeat reports its start; it may be prefetched");
 }
 
-/* Prints a page, beginning with `job`. Reads one job more than it prints, so that the last page has
- * no cursor. */
+/* Prints a page, beginning with `job`. It reads one job more than it prints, so that the scan knows
+ * whether a next page exists. */
 static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
 {
     const char *state_name = cli->parsed.filter.state;
     jobq_state state;
-    const int layout =
+    const int listed_state =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
     int64_t failed_undos = 0;
     job_table t;
 
-    begin_table(&t, cli, layout);
+    begin_table(&t, cli, listed_state);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
         add_row(&t, cli, job);
@@ -160,6 +175,7 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     }
     jobq__json_close(cli->json, ']');
     end_table(&t, cli);
+    /* An undo reverses a completed step of a job that has failed, like a saga's compensation. */
     if (failed_undos > 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli,
                          "an undo failed in %lld of these jobs, so steps may still be in effect; "
@@ -167,7 +183,8 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
                          (long long)failed_undos, cli->program);
 }
 
-static int count_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
+/* Implements --breakdown. The parameters are those of list_jobs. */
+static int show_breakdown(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const int64_t count = jobq__print_breakdown(cli);
 
@@ -178,7 +195,8 @@ static int count_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     return count > 0 ? JOBQ__EXIT_OK : empty_code;
 }
 
-/* If no job matches, prints `empty_notice` and returns `empty_code`. */
+/* Opens the store and lists the matching jobs. If there are none, prints `empty_notice` and returns
+ * `empty_code`. */
 static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const jobq__cli_args *parsed = &cli->parsed;
@@ -194,7 +212,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     if (code)
         return code;
     if (parsed->breakdown)
-        return count_jobs(cli, empty_notice, empty_code);
+        return show_breakdown(cli, empty_notice, empty_code);
 
     if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
         return jobq__cli_fail(cli);
@@ -215,7 +233,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     else if (!job)
         jobq__cli_notice(cli, "%s", empty_notice);
     if (result.has_read_history)
-        print_history_reach(cli, parsed->filter.queue);
+        print_history_range(cli, parsed->filter.queue);
     return job ? JOBQ__EXIT_OK : empty_code;
 }
 
@@ -258,9 +276,10 @@ int jobq__cmd_jobs(jobq__cli *cli)
 
 /* ---- show ------------------------------------------------------------------------------------ */
 
-/* "push --raw" reads this output and has to guess its format: it assumes MessagePack if the bytes
- * are valid MessagePack. One-byte JSON such as "5" is valid MessagePack too, but longer JSON never
- * is. A JSON body therefore gets a trailing newline, which "push --raw" removes. */
+/* Writes the encoded payload for "push --raw", which has to guess its format: it assumes
+ * MessagePack if the bytes are valid MessagePack. One-byte JSON such as "5" is valid MessagePack
+ * too, but longer JSON never is. JSON therefore gets a trailing newline, which "push --raw"
+ * removes. */
 static void print_raw(const jobq_info *info)
 {
     size_t n;
@@ -272,17 +291,19 @@ static void print_raw(const jobq_info *info)
         putchar('\n');
 }
 
-static void note_step(const jobq_step_info *step, void *has_steps)
+static void set_has_steps(const jobq_step_info *step, void *has_steps)
 {
     (void)step;
     *(bool *)has_steps = true;
 }
 
+/* Prints the job as a line for "push -". A job with steps (parts of its handler whose results are
+ * stored) is refused, because the export lacks those results and the steps would run again. */
 static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
 {
     bool has_steps = false;
 
-    if (jobq_queue_steps(cli->queue, id, note_step, &has_steps) < 0)
+    if (jobq_queue_steps(cli->queue, id, set_has_steps, &has_steps) < 0)
         return jobq__cli_fail(cli);
     if (has_steps)
         return jobq__cli_usage(
@@ -294,13 +315,13 @@ static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
     return 0;
 }
 
-static int fail_to_find(jobq__cli *cli)
+static int report_lookup_error(jobq__cli *cli)
 {
     const bool is_unknown = jobq_error_code(jobq_error_last()) == JOBQ_ENOTFOUND;
     const int code = jobq__cli_fail(cli);
 
     if (is_unknown && !cli->parsed.raw)
-        print_history_reach(cli, /* queue */ NULL);
+        print_history_range(cli, /* queue */ NULL);
     return code;
 }
 
@@ -322,7 +343,7 @@ int jobq__cmd_show(jobq__cli *cli)
     else
         rc = jobq_queue_find_recent(cli->queue, id, strlen(id), &info);
     if (rc < 0)
-        return fail_to_find(cli);
+        return report_lookup_error(cli);
 
     if (cli->parsed.raw && cli->parsed.json) {
         code = export_job(cli, id, info);

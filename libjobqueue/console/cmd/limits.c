@@ -2,6 +2,12 @@
  *
  * The limit command, which sets, removes or lists concurrency and rate limits. A table title that
  * starts with '>' is aligned to the right.
+ *
+ * A limit applies to a whole queue, or to the jobs that a selector picks by name, tag, argument or
+ * group (a key given at the push, such as a tenant). cli->conf has the limit's settings, such as
+ * --rate, and its `set_count` says how many were given.
+ *
+ * An int result is an exit code. Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -14,15 +20,16 @@
 
 /* ---- changing -------------------------------------------------------------------------------- */
 
-static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, const char *result)
+static void print_change(jobq__cli *cli, const char *queue, jobq_selector selector,
+                         const char *result)
 {
-    const char *label = jobq__selector_label(cli, jobs);
+    const char *label = jobq__selector_label(cli, selector);
 
     jobq__json_string(cli->json, "queue", queue);
-    jobq__json_string(cli->json, "group", jobs.group);
-    jobq__json_string(cli->json, "name", jobs.name);
-    jobq__json_string(cli->json, "tag", jobs.tag);
-    jobq__json_string(cli->json, "arg", jobs.arg);
+    jobq__json_string(cli->json, "group", selector.group);
+    jobq__json_string(cli->json, "name", selector.name);
+    jobq__json_string(cli->json, "tag", selector.tag);
+    jobq__json_string(cli->json, "arg", selector.arg);
     jobq__json_string(cli->json, "result", result);
     if (jobq__cli_prints_text(cli)) {
         printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), label ? " " : "",
@@ -30,13 +37,13 @@ static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, 
     }
 }
 
-static int remove_limit(jobq__cli *cli, const char *queue, jobq_selector jobs)
+static int remove_limit(jobq__cli *cli, const char *queue, jobq_selector selector)
 {
-    const int removed = jobq_queue_remove_limit(cli->queue, queue, strlen(queue), jobs);
+    const int removed = jobq_queue_remove_limit(cli->queue, queue, strlen(queue), selector);
 
     if (removed < 0)
         return jobq__cli_fail(cli);
-    print_change(cli, queue, jobs, removed ? "removed" : "not found");
+    print_change(cli, queue, selector, removed ? "removed" : "not found");
     return removed ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
@@ -44,13 +51,13 @@ static int change_limit(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
     const char *queue = args->items[0];
-    jobq_selector jobs = cli->parsed.selector;
+    jobq_selector selector = cli->parsed.selector;
     int code;
 
-    if (args->count > 1 && jobs.group)
+    if (args->count > 1 && selector.group)
         return jobq__cli_usage(cli, "limit takes either GROUP or --group, not both");
     if (args->count > 1)
-        jobs.group = args->items[1];
+        selector.group = args->items[1];
     if (cli->parsed.remove && (cli->conf->set_count > 0 || cli->parsed.note))
         return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
                                     "to drop one option, set the limit again without it");
@@ -60,13 +67,13 @@ static int change_limit(jobq__cli *cli)
     if (code)
         return code;
 
-    jobs.name = cli->parsed.selector.name; /* which is now the full name */
+    selector.name = cli->parsed.selector.name; /* jobq__cli_open has expanded an abbreviated name */
     if (cli->parsed.remove)
-        return remove_limit(cli, queue, jobs);
-    if (jobq_queue_limit_as(cli->queue, queue, strlen(queue), jobs, cli->conf,
+        return remove_limit(cli, queue, selector);
+    if (jobq_queue_limit_as(cli->queue, queue, strlen(queue), selector, cli->conf,
                             jobq__cli_attribution(cli)) < 0)
         return jobq__cli_fail(cli);
-    print_change(cli, queue, jobs, "set");
+    print_change(cli, queue, selector, "set");
     jobq__selector_warn_unmatched(cli, &queue, 1);
     return JOBQ__EXIT_OK;
 }
@@ -81,6 +88,7 @@ static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
     return jobq__cli_format(cli, "%lld of %lld", (long long)used, (long long)limit);
 }
 
+/* Formats whether the jobs of a group must run in order. */
 static const char *format_ordered(const jobq_limit *limit)
 {
     if (limit->ordered < 0) /* not set */
@@ -88,6 +96,7 @@ static const char *format_ordered(const jobq_limit *limit)
     return limit->ordered ? "yes" : "no";
 }
 
+/* Prints the limits as a table or as JSON. `pauses` is used only for the JSON. */
 static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_limits *pauses)
 {
     const jobq_limit *limit;

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses one input line of "push -", a JSON object that describes a job (see ndjson.h).
+ * Parses one input line of "push -" into a message, that is, a job to be pushed. An example:
+ *
+ *   {"name": "mail.send", "payload": {"to": 7}, "queue": "mail", "delay": 60}
+ *
+ * A member that is not in the table `members` is a push option. Unless noted, functions return 0,
+ * or set the thread's error and return its negative code.
  */
 #include "console/cmd/ndjson.h"
 
@@ -17,9 +22,9 @@ typedef struct {
     jobq_message *message;
     jobq_reader reader;
     bool has_name, has_payload, has_format;
-    char *raw; /* encoded body, or NULL */
+    char *raw; /* the member "raw": a payload that is already encoded, or NULL */
     size_t raw_n;
-    int format;
+    int format; /* JOBQ_FORMAT_* of `raw` */
 } line_parser;
 
 static int malformed(const char *reason)
@@ -27,7 +32,7 @@ static int malformed(const char *reason)
     return jobq__error_set(JOBQ_EPAYLOAD, "invalid job object: %s", reason);
 }
 
-static bool is_string(const jobq_token *token, const char *string)
+static bool token_equals(const jobq_token *token, const char *string)
 {
     return token->kind == JOBQ_STR && token->as.text.n == strlen(string) &&
            memcmp(token->as.text.p, string, token->as.text.n) == 0;
@@ -65,13 +70,13 @@ static int read_raw(line_parser *parser, const jobq_token *value)
 
 static int read_format(line_parser *parser, const jobq_token *value)
 {
-    parser->has_format = is_string(value, "json") || is_string(value, "msgpack");
-    parser->format = is_string(value, "json") ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
+    parser->has_format = token_equals(value, "json") || token_equals(value, "msgpack");
+    parser->format = token_equals(value, "json") ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
     return parser->has_format ? 0 : malformed("\"format\" must be \"msgpack\" or \"json\"");
 }
 
-/* Returns a positive number, 0 at the end of the input, or an error code. The text of a key stays
- * valid until the next key is read. */
+/* Reads an object's next key and the first token of its value. Returns a positive number, 0 at the
+ * end of the input, or an error code. The text of a key stays valid until the next key is read. */
 static int read_entry(line_parser *parser, jobq_token *key, jobq_token *value)
 {
     const int rc = jobq_reader_next(&parser->reader, key);
@@ -97,6 +102,8 @@ static int read_context(line_parser *parser, const jobq_token *map)
     return rc;
 }
 
+/* A guard is a Redis script that must return true for the job to be pushed. The message takes it as
+ * MessagePack. null means that there is no guard. */
 static int read_guard(line_parser *parser, const jobq_token *value)
 {
     jobq_writer *writer = jobq_writer_new(SIZE_MAX);
@@ -113,6 +120,7 @@ static int read_guard(line_parser *parser, const jobq_token *value)
     return rc;
 }
 
+/* Sets a push option. The elements of a list follow its first token, and are added one by one. */
 static int read_option(line_parser *parser, const char *name, const jobq_token *value)
 {
     jobq_conf *conf = jobq_message_options(parser->message);
@@ -138,13 +146,14 @@ static const struct {
                {"guard", read_guard}, {"raw", read_raw},         {"format", read_format}};
 enum { MEMBER_COUNT = JOBQ_ARRAY_LENGTH(members) };
 
-static const char *next_name(void *user_data, size_t i)
+static const char *member_name_at(void *user_data, size_t i)
 {
     (void)user_data;
     return i < MEMBER_COUNT ? members[i].name : NULL;
 }
 
-/* An unknown option may be a misspelled member name, so those are suggested too. */
+/* Reads one of `members`, or else a push option. A rejected option may be a misspelled member, so
+ * the error suggests a similar one. */
 static int read_member(line_parser *parser, const char *name, const jobq_token *value)
 {
     const char *nearest;
@@ -154,7 +163,7 @@ static int read_member(line_parser *parser, const char *name, const jobq_token *
         if (strcmp(members[i].name, name) == 0)
             return members[i].read(parser, value);
     rc = read_option(parser, name, value);
-    nearest = rc == JOBQ_ECONF ? jobq__str_nearest(name, next_name, NULL) : NULL;
+    nearest = rc == JOBQ_ECONF ? jobq__str_nearest(name, member_name_at, NULL) : NULL;
     return nearest ? jobq__error_set(JOBQ_ECONF, "unknown option \"%s\", did you mean \"%s\"?",
                                      name, nearest)
                    : rc;

@@ -24,7 +24,8 @@ const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
     return jobs.group ? jobq__cli_sanitize(cli, jobs.group) : NULL;
 }
 
-/* Tests the command's selector against a sample of the queue's jobs in each state. */
+/* Returns false if the command's selector matches nothing in a sample of the queue's jobs in each
+ * state, which suggests a typing error. A state that cannot be read counts as empty. */
 static bool may_match(jobq__cli *cli, const char *queue)
 {
     enum { SAMPLE = 1000 };
@@ -35,7 +36,9 @@ static bool may_match(jobq__cli *cli, const char *queue)
     const bool is_group_prefix = jobs.group && strchr(jobs.group, '*');
     bool found = false;
 
-    if (!label || is_group_prefix) /* all jobs are selected, or a filter cannot tell */
+    /* An empty selector matches all jobs. A group prefix such as "tenant-*" cannot be tested,
+     * because a filter compares whole group names. */
+    if (!label || is_group_prefix)
         return true;
     for (jobq_state state = 0; state < JOBQ_STATES && !found; state++) {
         jobq_list *list = NULL;
@@ -80,6 +83,7 @@ const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution
                             jobq__cli_sanitize(cli, attribution.note));
 }
 
+/* The library describes a pause with the same struct as a limit. */
 void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
 {
     const char *jobs = jobq__selector_label(

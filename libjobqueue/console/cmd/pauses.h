@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes the pauses and limits that select jobs by group, name, tag or argument.
+ * Describes pauses and limits, both of which the library returns as a jobq_limit. Their selector
+ * restricts them to the jobs with a certain name, tag, argument or group. Their attribution says
+ * who set them, when and why.
  */
 #ifndef JOBQ_CONSOLE_CMD_PAUSES_H
 #define JOBQ_CONSOLE_CMD_PAUSES_H

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The push command for a single job. push_stdin.c handles bulk input.
+ *
+ * A message is a job that has yet to be pushed. Writes to cli->json have no effect without --json.
  */
 #include "console/cmd/push.h"
 
@@ -19,6 +21,7 @@ int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *na
     int rc = jobq_message_set_name(message, name, strlen(name));
 
     for (size_t i = 0; i < contexts->count && rc == 0; i++) {
+        /* The option parser has checked that each has the form KEY=VALUE. */
         const char *pair = contexts->items[i], *value = strchr(pair, '=') + 1;
 
         rc = jobq_message_add_context(message, pair, strcspn(pair, "="), value, strlen(value));
@@ -44,7 +47,8 @@ static int read_body(jobq_message *message)
             break;
     }
 
-    /* "show --raw" ends JSON with a newline, so that it is never valid MessagePack too. */
+    /* The input is taken as MessagePack if it is valid as such, and otherwise as JSON. "show --raw"
+     * ends JSON with a newline, so that it is never valid MessagePack too. */
     format = jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n) == 0 ? JOBQ_FORMAT_MSGPACK
                                                                           : JOBQ_FORMAT_JSON;
     if (format == JOBQ_FORMAT_JSON && body.n && body.p[body.n - 1] == '\n')
@@ -54,6 +58,8 @@ static int read_body(jobq_message *message)
     return rc;
 }
 
+/* Fills the message from the command line. Returns 0, or a negative number after setting the
+ * thread's error. */
 static int build_message(jobq__cli *cli, jobq_message *message)
 {
     const jobq__arg_list *args = &cli->parsed.args;
@@ -65,7 +71,9 @@ static int build_message(jobq__cli *cli, jobq_message *message)
     return cli->parsed.raw ? read_body(message) : 0;
 }
 
-static const char *explain_result(const jobq__cli *cli, int result)
+/* Explains a push that met an existing job. With --idempotent, an id that is in use counts as a
+ * duplicate too, instead of being an error. */
+static const char *explain_duplicate(const jobq__cli *cli, int result)
 {
     if (result == JOBQ_PUSH_REPLACED)
         return "replaced the waiting job that has the same unique key";
@@ -83,16 +91,18 @@ static void print_result(jobq__cli *cli, const jobq_message *message, int result
         return;
     puts(jobq__cli_sanitize(cli, jobq_message_id(message)));
     if (result != JOBQ_PUSH_STORED)
-        jobq__cli_notice(cli, "%s", explain_result(cli, result));
+        jobq__cli_notice(cli, "%s", explain_duplicate(cli, result));
 }
 
+/* Prints the error and returns the exit code. JOBQ_EUNKNOWN means that the job may have been
+ * stored, for example because the connection broke before the reply. */
 static int report_push_error(jobq__cli *cli, const jobq_message *message)
 {
     const jobq_error *err = jobq_error_last();
-    bool unknown = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(message);
+    bool may_be_stored = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(message);
     int code = jobq__cli_fail(cli);
 
-    if (unknown)
+    if (may_be_stored)
         jobq__cli_notice(cli, "to check whether the job was stored, run \"%s show %s\"",
                          cli->program, jobq_message_id(message));
     return code;

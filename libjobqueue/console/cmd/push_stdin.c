@@ -3,6 +3,9 @@
  * "push -" and "push --raw": reads one job per line from standard input and pushes them in bounded
  * chunks. A chunk is also sent when no input is available, so that jobs from a slow producer are
  * not delayed. Rejected lines are reported and skipped. A store error ends the command.
+ *
+ * Each line is a JSON object, which ndjson.c parses. The command prints one id per job or, with
+ * --json, a list of results followed by totals. Writes to cli->json have no effect without --json.
  */
 #include <errno.h>
 #include <jobqueue/sys/bulk.h>
@@ -31,7 +34,8 @@ typedef struct {
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-static void report_stored(bulk_push *bulk, int64_t line_number, const jobq_message *m)
+/* Counts and prints a job that was stored, replaced another, or was dropped as a duplicate. */
+static void report_accepted(bulk_push *bulk, int64_t line_number, const jobq_message *m)
 {
     const char *id = jobq_message_id(m);
     const int result = jobq_message_result(m);
@@ -65,6 +69,7 @@ static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_err
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
 
+/* Reports an error that affects the whole chunk. Setting exit_code ends the command. */
 static void fail_chunk(bulk_push *bulk)
 {
     jobq__progress_end(&bulk->progress);
@@ -85,7 +90,7 @@ static void send_chunk(bulk_push *bulk)
         if (jobq_message_result(m) < 0)
             report_rejected(bulk, line, jobq_message_error(m));
         else
-            report_stored(bulk, line, m);
+            report_accepted(bulk, line, m);
     }
     bulk->first_line = 0;
     fflush(stdout);
@@ -94,6 +99,7 @@ static void send_chunk(bulk_push *bulk)
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
+/* Parses a line and adds its job to the chunk, which is sent if it is then full. */
 static void add_message(bulk_push *bulk, const char *p, size_t n)
 {
     jobq_message *m = jobq_bulk_next(bulk->chunk);
@@ -113,6 +119,8 @@ static void add_message(bulk_push *bulk, const char *p, size_t n)
         send_chunk(bulk);
 }
 
+/* Processes the line that has been collected in partial_line, unless it is blank, and empties the
+ * buffer. A buffer that a long line has enlarged is freed. */
 static void end_line(bulk_push *bulk)
 {
     bulk->line_number++;
@@ -147,11 +155,12 @@ static void split_lines(bulk_push *bulk, const char *p, size_t n)
     }
 }
 
-static void read_all(bulk_push *bulk)
+static void push_all_lines(bulk_push *bulk)
 {
     ssize_t n = 0;
 
     while (bulk->exit_code == 0) {
+        /* Send the collected jobs first if the read would block. */
         if (bulk->first_line && jobq__fd_wait(STDIN_FILENO, 0) == 0)
             send_chunk(bulk);
         n = read(STDIN_FILENO, bulk->input, sizeof(bulk->input));
@@ -171,6 +180,7 @@ static void read_all(bulk_push *bulk)
         send_chunk(bulk);
 }
 
+/* Closes the JSON list "results", prints the totals, and returns the command's exit code. */
 static int print_summary(bulk_push *bulk)
 {
     jobq__cli *cli = bulk->cli;
@@ -226,7 +236,7 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     bulk->progress = jobq__cli_progress(cli, "pushed", 0);
     if (cli->terminal.tty_out)
         bulk->progress.enabled = false; /* the printed ids already show the progress */
-    read_all(bulk);
+    push_all_lines(bulk);
     jobq__progress_end(&bulk->progress);
     exit_code = print_summary(bulk);
     jobq_bulk_free(bulk->chunk);

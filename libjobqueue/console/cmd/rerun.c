@@ -2,6 +2,9 @@
  *
  * The rerun command, which pushes a copy of a done or dead job, and "retry --set", which changes
  * the arguments of one job and retries it.
+ *
+ * A dead job has failed for good. An edit is the list of --set NAME=VALUE assignments, which may be
+ * empty for rerun. Writes to cli->json have no effect without --json.
  */
 #include <jobqueue/sys/rerun.h>
 #include <string.h>
@@ -9,14 +12,15 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 
-static jobq_edit edit_of(const jobq__cli *cli)
+static jobq_edit requested_edit(const jobq__cli *cli)
 {
     return (jobq_edit){.assignments = cli->parsed.assignments.items,
                        .assignment_count = cli->parsed.assignments.count};
 }
 
-/* The application may have derived the tags, group and unique key from the old arguments. */
-static void note_unchanged_options(jobq__cli *cli, const jobq_info *job)
+/* Warns that --set leaves the tags, group and unique key alone, because the application may have
+ * derived them from the old arguments. */
+static void warn_about_unchanged_options(jobq__cli *cli, const jobq_info *job)
 {
     size_t n;
 
@@ -29,7 +33,7 @@ static void note_unchanged_options(jobq__cli *cli, const jobq_info *job)
 /* Returns the id of the new job, or prints an error and returns NULL. */
 static const char *rerun_job(jobq__cli *cli, const char *id)
 {
-    const jobq_edit edit = edit_of(cli);
+    const jobq_edit edit = requested_edit(cli);
     char new_id[JOBQ_ID_SIZE];
     jobq_info *job = NULL;
     int rc = jobq_queue_find_recent(cli->queue, id, strlen(id), &job);
@@ -38,7 +42,7 @@ static const char *rerun_job(jobq__cli *cli, const char *id)
     if (rc < 0)
         jobq__cli_fail(cli);
     else
-        note_unchanged_options(cli, job);
+        warn_about_unchanged_options(cli, job);
     if (rc == 0 && jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DEAD)
         jobq__cli_notice(cli, "job \"%s\" stays dead; forget it, or a later retry will run it too",
                          jobq__cli_sanitize(cli, id));
@@ -71,12 +75,13 @@ int jobq__cmd_rerun(jobq__cli *cli)
     return code;
 }
 
+/* The retry command calls this with the store already open. Returns the exit code. */
 int jobq__cmd_retry_edited(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const unsigned flags =
         (parsed->dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (parsed->fresh ? JOBQ_RETRY_FRESH : 0U);
-    const jobq_edit edit = edit_of(cli);
+    const jobq_edit edit = requested_edit(cli);
     const char *id;
     jobq_info *job;
     int rc, code = 0;
@@ -92,8 +97,9 @@ int jobq__cmd_retry_edited(jobq__cli *cli)
     if (rc < 0)
         code = jobq__cli_fail(cli);
     else
-        note_unchanged_options(cli, job);
+        warn_about_unchanged_options(cli, job);
     jobq_info_free(job);
-    /* A job that cannot be edited is a refusal, not a usage error. */
+    /* JOBQ_EUNSUPPORTED normally counts as a usage error. Here the command was valid, but this job
+     * cannot be edited. */
     return rc == JOBQ_EUNSUPPORTED ? JOBQ__EXIT_FAILED : code;
 }

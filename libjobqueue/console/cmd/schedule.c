@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The schedule command, which lists the schedules (periodic jobs), or creates, controls or previews
- * one.
+ * The schedule command, which manages schedules (periodic jobs). Its forms are:
+ *
+ *   schedule [--queue=QUEUE]             lists the schedules
+ *   schedule --cron=...                  prints when such a schedule would run
+ *   schedule NAME JOB [JSON] --cron=...  creates or updates one
+ *   schedule NAME                        prints its next runs
+ *   schedule NAME --pause                controls it, as do --resume, --run and --remove
+ *
+ * cli->conf has the options that a schedule stores, such as --cron and --queue, and its `set_count`
+ * says how many were given. An int result is an exit code. Writes to cli->json have no effect
+ * without --json.
  */
 #include <jobqueue/schedule.h>
 #include <jobqueue/sys/array.h>
@@ -83,6 +92,7 @@ static int print_runs(jobq__cli *cli, const char *name)
     return JOBQ__EXIT_OK;
 }
 
+/* Applies --pause, --resume, --remove or --run. Without any of them, prints the next runs. */
 static int control_schedule(jobq__cli *cli, const char *name)
 {
     const struct {
@@ -113,6 +123,7 @@ static const char *format_timing(jobq__cli *cli, const jobq_schedule_info *sched
                               jobq__cli_format(cli, "%s (%s)", schedule->cron, schedule->timezone));
 }
 
+/* `held` is the reason why a run that is due has not been pushed, such as "queue_full". */
 static const char *format_status(jobq__cli *cli, const jobq_schedule_info *schedule)
 {
     if (schedule->paused)
@@ -184,20 +195,20 @@ int jobq__cmd_schedule(jobq__cli *cli)
     const jobq__cli_args *parsed = &cli->parsed;
     const bool has_name = parsed->args.count > 0, has_job = parsed->args.count > 1;
     const bool has_options = cli->conf->set_count > 0 || parsed->contexts.count > 0;
-    const int controls =
+    const int control_count =
         parsed->pause_schedule + parsed->resume_schedule + parsed->run_schedule + parsed->remove;
     int code;
 
-    if (controls + has_job + (parsed->next_runs > 0) > 1)
+    if (control_count + has_job + (parsed->next_runs > 0) > 1)
         return jobq__cli_usage(
             cli, "schedule accepts only one of JOB, --pause, --resume, --run, --remove and --next");
-    if (controls > 0 && !has_name)
+    if (control_count > 0 && !has_name)
         return jobq__cli_usage(cli, "schedule needs NAME");
     if (has_name && has_options && !has_job)
         return jobq__cli_usage(cli, "to create or change a schedule, give both NAME and JOB");
 
     if (!has_job)
-        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY; /* do not create a missing SQLite file */
     if (!has_name)
         return list_or_preview(cli);
 

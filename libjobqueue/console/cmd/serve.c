@@ -17,22 +17,25 @@ static void print_json_event(jobq_server_event event, const char *text)
     jobq__json_close(&json, '}');
 }
 
+/* Prints a line of the log. `text` is an error, the URL at which the server listens, or a change
+ * that someone has made through it. */
 static void print_event(void *user_data, jobq_server_event event, const char *text)
 {
-    /* The server runs indefinitely, so each line gets an arena of its own. */
-    jobq__cli line = *(const jobq__cli *)user_data;
+    /* Formatted strings stay in the cli's arena until the command ends. The server runs
+     * indefinitely, so each line uses a copy of the cli with a temporary arena. */
+    jobq__cli line_cli = *(const jobq__cli *)user_data;
 
-    line.arena = (jobq__arena){0};
+    line_cli.arena = (jobq__arena){0};
     if (event == JOBQ_SERVER_ERROR)
-        jobq__cli_error(&line, "%s", text);
-    else if (jobq__cli_prints_json(&line))
+        jobq__cli_error(&line_cli, "%s", text);
+    else if (jobq__cli_prints_json(&line_cli))
         print_json_event(event, text);
-    else if (jobq__cli_prints_text(&line) && event == JOBQ_SERVER_LISTENING)
-        printf("serving %s at %s\n", jobq__cli_sanitize(&line, line.display_dsn), text);
-    else if (jobq__cli_prints_text(&line))
-        printf("%s change %s\n", jobq__cli_time(&line, jobq__clock_wall_ms()), text);
+    else if (jobq__cli_prints_text(&line_cli) && event == JOBQ_SERVER_LISTENING)
+        printf("serving %s at %s\n", jobq__cli_sanitize(&line_cli, line_cli.display_dsn), text);
+    else if (jobq__cli_prints_text(&line_cli))
+        printf("%s change %s\n", jobq__cli_time(&line_cli, jobq__clock_wall_ms()), text);
     fflush(stdout);
-    jobq__arena_free(&line.arena);
+    jobq__arena_free(&line_cli.arena);
 }
 
 int jobq__cmd_serve(jobq__cli *cli)
@@ -55,6 +58,7 @@ int jobq__cmd_serve(jobq__cli *cli)
     if (code)
         return code;
 
+    /* The server reports its errors through print_event. */
     rc = jobq_server_run(cli->queue, &options);
     if (rc == JOBQ_ECONF)
         return JOBQ__EXIT_USAGE;

@@ -2,6 +2,8 @@
  *
  * The stats command: prints the job counts of each queue, its pauses and the job names that are
  * failing. --minutes adds throughput and run times. A '>' before a column title aligns it right.
+ *
+ * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
@@ -19,15 +21,16 @@
 typedef struct {
     const char *queue, *status;
     int64_t values[JOBQ_STATS];
-    int64_t paused_until_ms; /* 0: until it is resumed */
+    int64_t paused_until_ms; /* 0 if it is not paused, or paused indefinitely */
     jobq_metrics *metrics;   /* one entry per minute with activity; only with --minutes */
-    size_t minutes;
+    size_t minute_count;
     jobq_name_metrics *names; /* only with --minutes */
     size_t name_count;
-    jobq_limits *pauses;
-    const jobq_limit *pause; /* of the whole queue, or NULL */
+    jobq_limits *partial_pauses;   /* of the jobs with some name, tag, argument or group */
+    const jobq_limit *queue_pause; /* the queue's own pause, or else the global one, or NULL */
 } stats_row;
 
+/* The counts, in the order of print_table's titles. Reserved jobs are shown as RUNNING. */
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                     JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_CANCELLED,
                                     JOBQ_STAT_BACKLOG,  JOBQ_STAT_RETRYING};
@@ -40,7 +43,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     int64_t span_ms;
 
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
-        jobq_queue_pauses(cli->queue, row->queue, n, &row->pauses) < 0)
+        jobq_queue_pauses(cli->queue, row->queue, n, &row->partial_pauses) < 0)
         return jobq__cli_fail(cli);
     if (row->values[JOBQ_STAT_PAUSED] &&
         jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0)
@@ -48,7 +51,8 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     if (minutes == 0)
         return 0;
 
-    if (jobq_queue_metrics(cli->queue, row->queue, n, minutes, &row->metrics, &row->minutes) < 0)
+    if (jobq_queue_metrics(cli->queue, row->queue, n, minutes, &row->metrics, &row->minute_count) <
+        0)
         return jobq__cli_fail(cli);
     if (jobq_queue_name_metrics(cli->queue, row->queue, minutes, &row->names, &row->name_count,
                                 &span_ms) < 0)
@@ -66,10 +70,10 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq_stats_fields(row->queue, strlen(row->queue), row->values,
                           JOBQ__JSON_FIELDS(cli->json));
         jobq__json_time(cli->json, "paused_until", row->paused_until_ms);
-        jobq_queue_pause_fields(row->pause, JOBQ__JSON_FIELDS(cli->json));
-        jobq_pauses_fields(row->pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
+        jobq_queue_pause_fields(row->queue_pause, JOBQ__JSON_FIELDS(cli->json));
+        jobq_pauses_fields(row->partial_pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
         if (cli->parsed.minutes)
-            jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(cli->json));
+            jobq_metrics_fields(row->metrics, row->minute_count, JOBQ__JSON_FIELDS(cli->json));
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
@@ -78,7 +82,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 /* The end of a pause comes from the store's clock and is shown in the local time zone. */
 static const char *format_status(jobq__cli *cli, const stats_row *row)
 {
-    if (!row->values[JOBQ_STAT_PAUSED] && jobq_limits_count(row->pauses))
+    if (!row->values[JOBQ_STAT_PAUSED] && jobq_limits_count(row->partial_pauses))
         return jobq__cli_format(cli, "%s, partly paused", row->status);
     if (!row->paused_until_ms)
         return row->status;
@@ -87,13 +91,13 @@ static const char *format_status(jobq__cli *cli, const stats_row *row)
 
 static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    bool limited = false;
+    bool shows_capacity = false;
     jobq__table t;
 
     for (size_t i = 0; i < n; i++)
-        limited |= rows[i].values[JOBQ_STAT_CAPACITY] != 0;
+        shows_capacity |= rows[i].values[JOBQ_STAT_CAPACITY] != 0;
 
-    if (limited)
+    if (shows_capacity)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
                           ">CANCELLED", ">BACKLOG", ">RETRYING", ">CAPACITY", ">OLDEST", "STATUS",
                           (char *)NULL);
@@ -104,7 +108,7 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)
             jobq__table_add_int(&t, rows[i].values[columns[k]]);
-        if (limited)
+        if (shows_capacity)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&t, jobq__cli_duration(cli, rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
         jobq__table_add(&t, format_status(cli, &rows[i]));
@@ -112,8 +116,8 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table_end(&t);
 }
 
-/* Bucket i of the run-time histogram ends at 2^i ms. Formats the bucket that contains the quantile,
- * such as "<= 64 ms", or "-" if no job ran. */
+/* Formats a quantile of the run time, such as "<= 64 ms", or "-" if no job ran. Only a histogram is
+ * stored: its bucket i ends at 2^i ms, and the last bucket has no upper bound. */
 static const char *format_quantile(jobq__cli *cli, const jobq_metrics *m, double quantile)
 {
     int64_t total = 0, below = 0;
@@ -147,10 +151,11 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
     for (size_t i = 0; i < n; i++) {
         jobq_metrics sum = {0};
 
-        for (size_t k = 0; k < rows[i].minutes; k++)
+        for (size_t k = 0; k < rows[i].minute_count; k++)
             jobq__metrics_sum(&sum, &rows[i].metrics[k]);
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
+        /* The titles from PUSHED to TIMED OUT are in the order of the JOBQ_METRIC_* constants. */
         for (int k = 0; k < JOBQ_METRICS; k++)
             jobq__table_add_int(&t, sum.counts[k]);
         jobq__table_add(&t, format_quantile(cli, &sum, 0.5));
@@ -159,7 +164,9 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table_end(&t);
 }
 
-static void print_names(jobq__cli *cli, const stats_row *row)
+/* Prints a queue's metrics for each job name. The store tracks a limited number of names, and sums
+ * up the rest in an entry without a name, shown as "...". A duration of -1 is shown as "-". */
+static void print_name_metrics(jobq__cli *cli, const stats_row *row)
 {
     jobq__table t;
 
@@ -207,16 +214,17 @@ static void add_failing(void *user_data, const jobq_failing_name *failing)
                                         (int)n, message, message[n] ? "..." : ""));
 }
 
+/* Prints a table of the job names that have failed recently, if there are any. */
 static int print_failing(jobq__cli *cli)
 {
-    enum { NAMES = 5 };
+    enum { MAX_NAMES = 5 };
     const jobq__arg_list *queues = &cli->parsed.args;
     failing_table out = {.cli = cli};
     int64_t span_ms = 0;
 
     /* Without arguments, one call with NULL covers all queues. */
     for (size_t i = 0; i == 0 || i < queues->count; i++)
-        if (jobq_queue_failing(cli->queue, queues->count ? queues->items[i] : NULL, NAMES,
+        if (jobq_queue_failing(cli->queue, queues->count ? queues->items[i] : NULL, MAX_NAMES,
                                add_failing, &out, &span_ms) < 0)
             return jobq__cli_fail(cli);
     if (out.count > 0) {
@@ -226,16 +234,18 @@ static int print_failing(jobq__cli *cli)
     return 0;
 }
 
+/* Prints a line for each pause. The global pause ("pause --all") has no queue, and is printed only
+ * once although several rows refer to it. */
 static void print_pauses(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     const jobq_limit *global = NULL;
 
     for (const stats_row *row = rows; row < rows + n; row++) {
-        if (row->pause && row->pause->queue)
-            jobq__print_pause(cli, row->pause);
-        else if (row->pause)
-            global = row->pause;
-        jobq__print_pauses(cli, row->pauses);
+        if (row->queue_pause && row->queue_pause->queue)
+            jobq__print_pause(cli, row->queue_pause);
+        else if (row->queue_pause)
+            global = row->queue_pause;
+        jobq__print_pauses(cli, row->partial_pauses);
     }
     if (global)
         jobq__print_pause(cli, global);
@@ -250,7 +260,7 @@ static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
         print_metrics(cli, rows, n);
     for (size_t i = 0; i < n; i++)
         if (rows[i].name_count > 0)
-            print_names(cli, &rows[i]);
+            print_name_metrics(cli, &rows[i]);
     if (n == 0)
         jobq__cli_notice(cli, "the store has no queues yet");
 }
@@ -271,7 +281,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         code = jobq__cli_fail(cli);
     for (size_t i = 0; i < queues->count && code == 0; i++) {
         rows[i].queue = queues->items[i];
-        rows[i].pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
+        rows[i].queue_pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
         code = fetch_row(cli, &rows[i]);
         rows[i].status = jobq__queue_status(cli, workers, rows[i].queue, rows[i].values);
     }
@@ -285,7 +295,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     for (size_t i = 0; i < queues->count; i++) {
         jobq_metrics_free(rows[i].metrics);
         jobq_name_metrics_free(rows[i].names);
-        jobq_limits_free(rows[i].pauses);
+        jobq_limits_free(rows[i].partial_pauses);
     }
     jobq__note_prefetching(cli, workers);
     jobq_workers_free(workers);

@@ -97,12 +97,13 @@ static bool fetch_queue_names(watch_view *view)
     return true;
 }
 
-/* Scrolls so that the selected queue is visible. */
+/* Returns the index of the first queue to draw, such that the selected one is visible. */
 static size_t first_visible(const watch_view *view, size_t rows)
 {
     return view->selected >= rows ? view->selected - rows + 1 : 0;
 }
 
+/* Draws up to `rows` queues. Returns false after a store error. */
 static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t rows)
 {
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
@@ -151,6 +152,7 @@ static void draw_workers(watch_view *view, const jobq_workers *w, size_t rows)
     jobq__table_end(&table);
 }
 
+/* The queues get up to two thirds of the free rows, and the workers get the rest. */
 static void draw_tables(watch_view *view)
 {
     const size_t available = (size_t)view->height - HEADER_ROWS - FRAME_ROWS,
@@ -167,14 +169,15 @@ static void draw_tables(watch_view *view)
     jobq_workers_free(workers);
 }
 
-/* The view runs indefinitely, so the strings of each redraw get an arena of their own. */
+/* Redraws the screen. Formatted strings normally stay in the cli's arena until the command ends.
+ * This command runs indefinitely, so each redraw uses a temporary arena. */
 static void draw(watch_view *view)
 {
     const jobq__arena saved = view->cli->arena;
 
     view->cli->arena = (jobq__arena){0};
     jobq__terminal_detect(&view->cli->terminal, view->cli->parsed.no_color);
-    view->cli->terminal.width = 0; /* the layout counts on one line for each row of a table */
+    view->cli->terminal.width = 0; /* keeps tables from continuing a row on a second line */
     view->height = view->cli->terminal.height > MIN_ROWS ? view->cli->terminal.height : MIN_ROWS;
 
     fputs("\033[H\033[J", stdout); /* clear the screen */
@@ -190,11 +193,12 @@ static void draw(watch_view *view)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* Toggles the queue's own pause, or the global pause if `queue` is NULL. */
+/* Toggles the queue's own pause, or the global pause (of all queues) if `queue` is NULL. It reads
+ * the store's list of pauses directly, because the two kinds must be told apart. */
 static void toggle_pause(watch_view *view, const char *queue)
 {
     const size_t n = queue ? strlen(queue) : 0;
-    jobq_batch memory = {0};
+    jobq_batch memory = {0}; /* owns control.pauses */
     jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &memory};
     int rc = jobq__store_control(view->cli->queue->store, &control);
     const bool paused =
@@ -294,7 +298,9 @@ static void read_keys(watch_view *view)
 
 /* ---- event loop ------------------------------------------------------------------------------ */
 
-static int open_signals(sigset_t *set, sigset_t *saved)
+/* Blocks the signals that the loop handles, and returns a descriptor that is readable when one is
+ * pending, or -1. *set receives those signals, and *saved the previous mask. */
+static int block_signals_and_open_fd(sigset_t *set, sigset_t *saved)
 {
     static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
 
@@ -305,7 +311,7 @@ static int open_signals(sigset_t *set, sigset_t *saved)
     return jobq__os_signal_fd(set);
 }
 
-static void wait_for_input(watch_view *view, int64_t ms)
+static void wait_and_handle_input(watch_view *view, int64_t ms)
 {
     struct pollfd fds[] = {{view->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     int received;
@@ -316,7 +322,7 @@ static void wait_for_input(watch_view *view, int64_t ms)
         view->stop = view->stop || received != SIGWINCH; /* a resize only redraws */
     if (fds[1].revents & POLLIN)
         read_keys(view);
-    else if (fds[1].revents)
+    else if (fds[1].revents) /* the terminal was closed */
         view->stop = true;
 }
 
@@ -327,7 +333,7 @@ static void run_loop(watch_view *view)
 
     while (!view->stop && !ferror(stdout)) {
         draw(view);
-        wait_for_input(view, refresh_ms);
+        wait_and_handle_input(view, refresh_ms);
     }
 }
 
@@ -350,7 +356,7 @@ int jobq__cmd_stats_watch(jobq__cli *cli)
 
     if (!fetch_queue_names(&view)) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
-    view.signal_fd = open_signals(&view.signals, &mask);
+    view.signal_fd = block_signals_and_open_fd(&view.signals, &mask);
     if (enter_raw_mode(&saved))
         run_loop(&view);
     restore_terminal(&saved);

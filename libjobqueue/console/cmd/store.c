@@ -2,6 +2,8 @@
  *
  * The migrate command, which creates or updates the store's schema, and the copy command, which
  * copies a whole store into another.
+ *
+ * Writes to cli->json have no effect without --json.
  */
 
 #include "api/admin/copy.h"
@@ -29,10 +31,11 @@ int jobq__cmd_migrate(jobq__cli *cli)
 
 typedef struct {
     const jobq__cli *cli;
-    int64_t tenths; /* of the jobs, when the last line was printed */
+    int64_t tenths; /* the progress that was last printed, from 0 to 10 */
 } copy_progress;
 
-/* Prints lines rather than a bar, because a copy often runs in a deployment script. */
+/* Prints a line after each tenth of the jobs. It draws no bar, because a copy often runs in a
+ * deployment script. */
 static void show_progress(void *user_data, int64_t copied, int64_t total)
 {
     copy_progress *progress = user_data;
@@ -58,13 +61,14 @@ static void print_contents(const jobq__cli *cli, const jobq__contents *contents)
                (long long)contents->records);
 }
 
+/* The arguments are [SOURCE_DSN] TARGET_DSN. Without the first, the current store is the source. */
 int jobq__cmd_copy(jobq__cli *cli)
 {
     const jobq__arg_list *dsns = &cli->parsed.args;
     copy_progress progress = {.cli = cli};
     jobq__contents contents;
     jobq_queue *source = NULL, *target = NULL;
-    int code = dsns->count == 1 ? jobq__cli_open(cli) : 0; /* the default source */
+    int code = dsns->count == 1 ? jobq__cli_open(cli) : 0;
     int rc = 0;
 
     if (code)

@@ -2,6 +2,9 @@
  *
  * "status --max" and "status --max-age": checks the backlog (ready, delayed, blocked and running
  * jobs) and the waiting time of queues against thresholds, for alerts from cron.
+ *
+ * The command exits with JOBQ__EXIT_ALARM if a threshold is exceeded. A threshold of -1 is not
+ * checked. Writes to cli->json have no effect without --json.
  */
 #include <string.h>
 
@@ -11,13 +14,14 @@
 
 typedef struct {
     const char *queue;
-    int64_t max; /* -1: none */
+    int64_t max; /* the threshold for the backlog */
     int64_t stats[JOBQ_STATS];
     bool over_max, over_age;
 } queue_check;
 
-/* The alias queue:monitor also takes "mail:100". That is split at the last colon, because queue
- * names may contain colons. */
+/* Builds the check for one argument, and returns 0 or an exit code. The argument is a queue, but
+ * under the alias queue:monitor it may include the threshold, as in "mail:100". That is split at
+ * the last colon, because queue names may contain colons. */
 static int parse_check(jobq__cli *cli, const char *arg, queue_check *out)
 {
     const char *colon = cli->parsed.max_after_colon ? strrchr(arg, ':') : NULL;
@@ -98,8 +102,8 @@ static void print_check(jobq__cli *cli, const queue_check *check)
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
-/* Opens the store. Without arguments, all of its queues are checked. */
-static int select_queues(jobq__cli *cli, jobq__arg_list *queues)
+/* Lists the queues to check: those in the arguments, or else all. Returns 0 or an exit code. */
+static int open_and_select_queues(jobq__cli *cli, jobq__arg_list *queues)
 {
     int code;
 
@@ -117,10 +121,10 @@ static int select_queues(jobq__cli *cli, jobq__arg_list *queues)
 int jobq__cmd_status_thresholds(jobq__cli *cli)
 {
     jobq__arg_list queues = {0};
-    int code = select_queues(cli, &queues);
+    int code = open_and_select_queues(cli, &queues);
     const size_t n = queues.count;
     queue_check *checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
-    int64_t over = 0;
+    int64_t queues_over = 0;
 
     if (!checks)
         return jobq__cli_out_of_memory(cli);
@@ -133,12 +137,12 @@ int jobq__cmd_status_thresholds(jobq__cli *cli)
 
     jobq__json_open(cli->json, "queues", '[');
     for (size_t i = 0; i < n; i++) {
-        over += checks[i].over_max || checks[i].over_age;
+        queues_over += checks[i].over_max || checks[i].over_age;
         print_check_json(cli, &checks[i]);
         if (jobq__cli_prints_text(cli))
             print_check(cli, &checks[i]);
     }
     jobq__json_close(cli->json, ']');
-    jobq__json_int(cli->json, "over", over);
-    return over ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
+    jobq__json_int(cli->json, "over", queues_over);
+    return queues_over ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
 }

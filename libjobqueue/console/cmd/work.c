@@ -3,6 +3,9 @@
  * The work command: validates its options, then calls the `work` callback of the binding, the host
  * program that embeds this command line (jobqueue, PHP or Python). `ready_worker` is set if the
  * application has already created its worker.
+ *
+ * cli->conf has the worker options from the command line, with their values in its member `s`.
+ * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -13,20 +16,25 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/pools.h"
 
+/* Tells the binding whether this process runs under --reload. */
 bool jobq_console_reloads(void)
 {
     return jobq__pools_is_watched();
 }
 
+/* The binding calls this for each source file that it loads. Under --reload, the path is sent to
+ * the supervisor process, which restarts the worker when the file changes. */
 void jobq_console_loaded(const char *path, size_t n)
 {
-    /* Under --reload, this process tells its supervisor which files to watch. The channel is not
-     * open yet if the application fails before it runs the command. */
+    /* The channel to the supervisor is not open yet if the application fails before it runs the
+     * command. Opening it fails if there is no supervisor. */
     if (jobq__pools_is_watched() || jobq__channel_open())
         jobq__channel_send("file", path, n);
 }
 
-/* The connection is either an argument ("work redis", "work sqlite:queue.db") or --dsn. */
+/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. A worker
+ * that the application has already created is switched to that connection. If it uses that
+ * connection anyway, nothing is changed. */
 static int select_connection(jobq__cli *cli, const char **dsn_out)
 {
     jobq__cli_args *parsed = &cli->parsed;
@@ -61,8 +69,8 @@ static int select_output(jobq__cli *cli)
     return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* The source option (--exec, --bootstrap or --app) names the code that runs the jobs. It is
- * required, unless the application supplied a worker. In that case it does not exist. */
+/* Requires the source option (--exec, --bootstrap or --app), which names the code that runs the
+ * jobs. A binding that supplies a ready worker has no such option. */
 static int check_source(const jobq__cli *cli)
 {
     const char *option = cli->binding.source_option, *hint = "";
@@ -76,14 +84,17 @@ static int check_source(const jobq__cli *cli)
                            hint);
 }
 
-/* Turns --max-jobs and --max-time into --recycle-jobs and --recycle-time, if there are children.
- * The worker still stops at the limit, but its other children do not idle during one long job. */
+/* Makes --max-jobs and --max-time count for each child process, as a framework's users expect. They
+ * become --recycle-jobs and --recycle-time, and the scope "pool" stops the whole worker when a
+ * child reaches one. Unlike with the original options, the other children do not idle during one
+ * long job. Returns 0, or a negative number after setting the thread's error. */
 static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
 {
-    const jobq_conf *processes = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
+    const jobq_conf *effective = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
     const int64_t jobs = conf->s.max_jobs, ms = conf->s.max_time_ms;
 
-    if (processes->s.processes == 0 || strcmp(jobq_queue_driver(worker->queue), "memory") == 0)
+    /* In these two cases, the worker runs the jobs itself and has no children. */
+    if (effective->s.processes == 0 || strcmp(jobq_queue_driver(worker->queue), "memory") == 0)
         return 0;
     if (jobs && (jobq_conf_set_int(conf, "recycle-jobs", jobs) < 0 ||
                  jobq_conf_set_int(conf, "max-jobs", 0) < 0))
@@ -106,9 +117,12 @@ static int open_without_migrating(const char *dsn, jobq_queue **out)
     return rc;
 }
 
-/* The restart mark counts the restart requests so far, and a worker stops when it changes. It is
- * read before the application loads, so that a request during loading is not missed. If the store
- * is unavailable, the worker reports that later. Returns an exit code or a negative error code. */
+/* Lets the binding load the application, and checks that its worker uses `dsn`, if one is given.
+ * Returns 0, an exit code, or a negative error code that has not been printed.
+ *
+ * A worker stops when the store's restart mark, a count of restart requests, changes. The mark is
+ * read before loading and then given to the worker, so that a request during loading is not
+ * missed. If the store is unavailable, the worker reports that later. */
 static int load_application(jobq__cli *cli, const char *dsn)
 {
     jobq_queue *store = NULL;
@@ -116,6 +130,7 @@ static int load_application(jobq__cli *cli, const char *dsn)
     jobq_restart_mark mark = {-1, -1}; /* unknown */
     int code = open_without_migrating(dsn, &store);
 
+    /* Without a DSN the error may not matter, because the application can choose another store. */
     if (code < 0 && dsn)
         return code;
     if (store) {
@@ -164,8 +179,9 @@ static bool is_file(const char *path)
     return path && stat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
-/* --reload: the first process becomes the supervisor before it loads the application. The entry
- * files are watched from the start, because a worker that cannot load them reports nothing. */
+/* Implements --reload. The first process becomes a supervisor, which runs the same command line in
+ * a new process whenever a watched file changes. It watches the program and the source file from
+ * the start, because a worker that cannot load them cannot report them either. */
 static int run_with_reload(jobq__cli *cli, const char *dsn)
 {
     const char *files[2] = {0};

@@ -3,6 +3,8 @@
  * The workers command, which lists the live workers (those whose heartbeat has not expired), and
  * the status command, which also fails if a worker is missing. A table title that starts with '>'
  * is aligned to the right.
+ *
+ * An int result is an exit code. Writes to cli->json have no effect without --json.
  */
 
 #include <string.h>
@@ -16,7 +18,8 @@
 #include "core/pauses.h"
 #include "core/workers.h"
 
-static void put_worker(jobq__json *j, const jobq_worker_info *worker, const jobq_queue *store)
+static void write_worker_json(jobq__json *j, const jobq_worker_info *worker,
+                              const jobq_queue *store)
 {
     jobq__json_open(j, NULL, '{');
     jobq_worker_fields(worker, JOBQ__JSON_FIELDS(j));
@@ -88,7 +91,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
         jobq__table_add_int(&t, w->reserved);
         jobq__table_add(&t, jobq__cli_time(cli, w->started_at_ms));
         jobq__table_add(&t, format_queues(cli, w->queues));
-        put_worker(cli->json, w, cli->queue);
+        write_worker_json(cli->json, w, cli->queue);
         job_count += w->job_count;
     }
     jobq__json_close(cli->json, ']');
@@ -98,7 +101,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     jobq__note_prefetching(cli, workers);
 }
 
-static int print_pauses(jobq__cli *cli)
+static int print_worker_pauses(jobq__cli *cli)
 {
     jobq_limits *pauses;
 
@@ -110,6 +113,8 @@ static int print_pauses(jobq__cli *cli)
     return 0;
 }
 
+/* The check of "status": returns JOBQ__EXIT_ALARM unless some worker takes jobs, and each queue in
+ * the arguments has such a worker. */
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 {
     jobq__arg_list queues = {0};
@@ -133,6 +138,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
     return code;
 }
 
+/* Implements both "workers" and "status" without thresholds. */
 int jobq__cmd_workers(jobq__cli *cli)
 {
     jobq_workers *workers;
@@ -143,6 +149,8 @@ int jobq__cmd_workers(jobq__cli *cli)
 
     if (jobq_queue_workers(cli->queue, &workers) < 0)
         return jobq__cli_fail(cli);
+    /* print_workers marks the paused queues, for which the handle's cache of pauses must be loaded.
+     * -1 says that the current version of the pauses is unknown. */
     if (jobq_workers_count(workers) &&
         jobq__pauses_refresh(cli->queue, /* control_version */ -1) < 0)
         code = jobq__cli_fail(cli);
@@ -150,13 +158,15 @@ int jobq__cmd_workers(jobq__cli *cli)
         print_workers(cli, workers);
     else
         jobq__cli_notice(cli, "no live workers");
-    code = code ? code : print_pauses(cli);
+    code = code ? code : print_worker_pauses(cli);
     if (code == 0 && cli->command->run == jobq__cmd_status)
         code = check_workers(cli, workers);
     jobq_workers_free(workers);
     return code;
 }
 
+/* With --max, --max-age or QUEUE:MAX arguments, "status" checks the queues' jobs instead of the
+ * workers. The two options are -1 if they were not given. */
 int jobq__cmd_status(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;

@@ -11,7 +11,8 @@
 #include "payload/reader.h"
 #include "util/str.h"
 
-/* Takes one value off *input. Strings have no quotes, and the rest is written as JSON. */
+/* Appends the next MessagePack value to `out` as text, and advances *input past it. Strings have no
+ * quotes, and the rest is written as JSON. */
 static void add_value(jobq__buf *out, jobq_slice *input)
 {
     const jobq_slice start = *input;
@@ -44,6 +45,7 @@ size_t jobq__format_arguments(jobq__cli *cli, const jobq_info *info,
     jobq_slice input;
     jobq_token map;
 
+    /* The map has at most JOBQ__ARGUMENTS_MAX entries. */
     input.p = jobq_info_arguments(info, &input.n);
     if (!jobq__msgpack_take(&input, &map))
         return 0;

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a job as text or as JSON (see doc/reference/json.md for the fields). If the body
- * cannot be decoded, the other fields are still printed.
+ * Prints one job in three forms: as JSON (see doc/reference/json.md for the fields), as an export
+ * that "push -" can read, and as the text of "show". If the body (the encoded payload) cannot be
+ * decoded, the other fields are still printed. The text omits internal details unless --raw is
+ * given.
+ *
+ * A dead job has failed for good, and a reserved job is held by a worker. A group is a key given at
+ * the push, such as a tenant, to which limits can apply. Steps are the parts of a handler whose
+ * results are stored; steps.c prints them.
  */
 #include "console/format/job.h"
 
@@ -31,7 +37,8 @@ const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_te
 
 const char *jobq__job_time(jobq__cli *cli, const jobq_info *info, jobq_info_number_field field)
 {
-    /* A wait without a timeout is stored as a delay of ten years. */
+    /* A handler can suspend its job to wait, for example for child jobs. Without a timeout, that is
+     * stored as a delay of ten years, whose end would be misleading to show. */
     const int64_t no_timeout_ms = INT64_C(3650) * 24 * 60 * 60 * 1000;
     const int64_t at_ms = jobq_info_number(info, field);
 
@@ -50,6 +57,7 @@ const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info)
     return jobq__cli_sanitize(cli, message && *message ? message : class_name);
 }
 
+/* Converts the payload to JSON, with its sensitive values hidden. */
 static jobq__decoded decode_payload(jobq__cli *cli, const jobq_info *info)
 {
     jobq__decoded out = {0};
@@ -176,6 +184,8 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
     return "";
 }
 
+/* Says how long a reserved job has been running. If no heartbeat reports its start, the worker may
+ * only have fetched it in advance. */
 static const char *describe_run(jobq__cli *cli, const jobq_info *info)
 {
     jobq_workers *workers = NULL;
@@ -207,7 +217,9 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     print_field("state", string);
 }
 
-/* A stall is a delivery whose lease expired before the job was recorded as running. */
+/* Prints a line such as "attempt 2 (2 deliveries, 1 failure, ...)". A delivery hands the job to a
+ * worker, and a release puts it back without a failure. A stall is a delivery whose lease expired
+ * before the job was recorded as running. */
 static void print_counters(const jobq_info *info)
 {
     static const struct {
@@ -236,19 +248,21 @@ static const char *describe_option(jobq__cli *cli, const jobq_info *info, const 
                                    const char *value)
 {
     const char *name = jobq_info_text(info, JOBQ_INFO_NAME, NULL);
-    const bool is_framework_job = jobq_display_name(name) != name; /* it has a prefix */
+    const bool is_framework_job = jobq_display_name(name) != name; /* such as "laravel:..." */
     const bool is_deadline = strcmp(key, "retry_until") == 0 || strcmp(key, "expires") == 0;
 
-    if (strcmp(key, "record_starts_from") == 0)
+    if (strcmp(key, "record_starts_from") == 0) /* tunes how attempts are counted */
         return NULL;
+    /* "No limit" would be misleading here, because the framework enforces its own limit. */
     if (is_framework_job && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
-        return NULL;                  /* the framework counts them */
+        return NULL;
     if (is_deadline && *value == '@') /* a Unix time */
         return jobq__cli_time(cli, (int64_t)jobq__str_to_double(value + 1) * 1000);
     return value;
 }
 
-static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
+/* Prints one item per line. Only the first line of each list has a label. */
+static void print_tags_options_and_context(jobq__cli *cli, const jobq_info *info)
 {
     const char *key, *value;
     size_t key_n, value_n;
@@ -271,7 +285,7 @@ static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
                                          jobq__cli_sanitize_n(cli, value, value_n)));
 }
 
-static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
+static void print_and_free_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
 {
     if (value.json) {
         printf("%-10s %s\n", label, value.json);
@@ -281,6 +295,8 @@ static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value
     jobq_text_free(value.json);
 }
 
+/* Prints the arguments and the payload. For an intact payload in a framework's own format (its
+ * envelope, such as a serialized Laravel job), only the size is shown. */
 static void print_payload(jobq__cli *cli, const jobq_info *info)
 {
     const char *arguments[JOBQ__ARGUMENTS_MAX];
@@ -294,7 +310,7 @@ static void print_payload(jobq__cli *cli, const jobq_info *info)
         print_field("payload", jobq__cli_format(cli, "%zu bytes in the framework's format (see %s)",
                                                 size, cli->terminal.tty_out ? "--raw" : "--json"));
     else
-        print_decoded(cli, "payload", decode_payload(cli, info));
+        print_and_free_decoded(cli, "payload", decode_payload(cli, info));
 }
 
 static void print_progress(jobq__cli *cli, const jobq_info *info)
@@ -350,7 +366,9 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
     print_block(cli, cli->parsed.raw ? trace : jobq__trace_fold(cli, trace));
 }
 
-static void print_history(jobq__cli *cli, const jobq_info *info)
+/* Prints a table of the job's recent attempts. A crash is `shared` if other jobs ran in the same
+ * process, and may have caused it. */
+static void print_attempts(jobq__cli *cli, const jobq_info *info)
 {
     jobq_attempt attempt;
     jobq__table t;
@@ -427,13 +445,13 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_rerun_link(cli, info);
     print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
     print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
-    print_options_and_context(cli, info);
+    print_tags_options_and_context(cli, info);
     print_payload(cli, info);
     print_progress(cli, info);
-    print_decoded(cli, "result", jobq__job_result(cli, info));
+    print_and_free_decoded(cli, "result", jobq__job_result(cli, info));
     print_error(cli, info);
     jobq__steps_print_table(cli, steps);
-    print_history(cli, info);
+    print_attempts(cli, info);
     print_logs(cli, info);
 }
 

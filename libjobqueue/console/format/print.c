@@ -15,6 +15,8 @@
 
 enum { LINE_SIZE = 2048 };
 
+/* Prints a line in which a quoted command such as "jobqueue migrate" gets the name under which the
+ * user runs this program, such as "python -m jobqueue". */
 void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text)
 {
     for (const char *p; (p = strstr(text, "jobqueue ")) != NULL; text = p + strlen("jobqueue")) {
@@ -25,6 +27,8 @@ void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text)
     fprintf(out, "%s\n", text);
 }
 
+/* Prints one line to stderr. It first closes the command's JSON result, if its last member is
+ * complete, so that the message does not appear inside it. */
 JOBQ_PRINTF(4, 0)
 static void print_message(const jobq__cli *cli, const char *prefix, bool color, const char *fmt,
                           va_list args)
@@ -36,7 +40,7 @@ static void print_message(const jobq__cli *cli, const char *prefix, bool color, 
     fflush(stdout); /* keep stdout and stderr in order */
     if (n < 0)
         return;
-    if (strchr(raw, '"')) /* a quoted argument may be a misplaced DSN */
+    if (strchr(raw, '"')) /* a quoted argument may be a DSN with a password */
         jobq__dsn_mask_within(strchr(raw, '"'));
     jobq__str_one_line(line, sizeof(line), raw, strlen(raw));
     fprintf(stderr, "%s%s%s ", jobq__terminal_style(color, JOBQ__STYLE_RED), prefix,
@@ -105,6 +109,8 @@ bool jobq__cli_confirm(const char *fmt, ...)
     return strcmp(line, "y") == 0 || strcmp(line, "Y") == 0 || strcmp(line, "yes") == 0;
 }
 
+/* Invalid input gives JOBQ__EXIT_USAGE, and so does a fatal error, that is, one that repeating the
+ * command cannot fix. */
 int jobq__cli_exit_code(const jobq_error *err)
 {
     static const int usage[] = {JOBQ_EINVAL, JOBQ_ECONF, JOBQ_EUNSUPPORTED, JOBQ_ELIMIT,
@@ -206,10 +212,11 @@ const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms)
     return jobq__cli_format(cli, "%s", string);
 }
 
+/* Uses the first unit whose bound is above the duration, and rounds down: "119 s", then "2 min". */
 const char *jobq__cli_duration(jobq__cli *cli, int64_t ms)
 {
     static const struct {
-        int64_t below, unit;
+        int64_t below_ms, unit_ms;
         const char *suffix;
     } units[] = {{1000, 1, "ms"},
                  {120LL * 1000, 1000, "s"},
@@ -220,7 +227,7 @@ const char *jobq__cli_duration(jobq__cli *cli, int64_t ms)
 
     if (ms < 0)
         return "-";
-    while (ms >= units[i].below && units[i].below != INT64_MAX)
+    while (ms >= units[i].below_ms && units[i].below_ms != INT64_MAX)
         i++;
-    return jobq__cli_format(cli, "%lld %s", (long long)(ms / units[i].unit), units[i].suffix);
+    return jobq__cli_format(cli, "%lld %s", (long long)(ms / units[i].unit_ms), units[i].suffix);
 }

@@ -16,8 +16,8 @@ void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 
 void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Prints a line. A quoted command such as "jobqueue migrate" gets the name of the host program. */
 void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text);
-/* Returns 0 if --force is given or jobq__cli_confirm has a terminal. Otherwise it reports a usage
- * error that begins with `effect`, such as "clear deletes jobs". */
+/* Returns 0 if --force is given, or if there is a terminal on which to ask for confirmation.
+ * Otherwise it reports a usage error that begins with `effect`, such as "clear deletes jobs". */
 int jobq__cli_require_force_or_terminal(const jobq__cli *cli, const char *effect);
 /* Asks a question, and returns whether the answer is yes. End of input counts as no. */
 bool jobq__cli_confirm(const char *fmt, ...) JOBQ_PRINTF(1, 2);

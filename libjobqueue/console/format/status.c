@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes the states of jobs and queues in an operator's words.
+ * Describes the states of jobs and queues for the command line's tables. The library calls a job
+ * "reserved" while a worker holds it. The tables say "running", although the worker may only have
+ * prefetched the job.
  */
 #include "console/format/status.h"
 
@@ -57,11 +59,12 @@ const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, cons
     if (stats[JOBQ_STAT_BACKLOG] == 0)
         return "empty";
 
-    /* Laravel's queue:work and Symfony's messenger:consume do not report their queues. Such a
-     * worker counts only for a queue with reserved jobs, so this tests whether one is alive. */
+    /* Jobs are waiting, and no worker lists this queue. But Laravel's queue:work and Symfony's
+     * messenger:consume list no queues at all. jobq__is_served counts such workers only if
+     * `has_reserved` is true, so passing true asks whether any of them is alive. */
     if (!jobq__is_served(workers, name, /* has_reserved */ true))
         return "no worker";
-    /* That worker may serve this queue and be between two jobs. */
+    /* One is alive. If jobs have finished lately, it probably serves this queue. */
     return has_finished_jobs_lately(cli, queue) ? "active" : "no known worker";
 }
 

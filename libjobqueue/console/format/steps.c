@@ -2,7 +2,11 @@
  *
  * Prints the steps of a job for "show". A step is a named part of a handler whose outcome is
  * stored: a function, a sleep, a wait for a signal or a call of child jobs. An undo is a function
- * that reverses a step after the job has given up or was cancelled, like a saga's compensation.
+ * that reverses a step after the job has failed or was cancelled, like a saga's compensation.
+ *
+ * A signal is a named value that is sent to the job. A step's key is an idempotency key for
+ * external services. The summary is the library's list of a job's steps, and is NULL if it could
+ * not be read.
  */
 #include "console/format/steps.h"
 
@@ -25,11 +29,14 @@ jobq_step_summary *jobq__steps_read_summary(jobq__cli *cli, const jobq_info *job
     jobq_step_summary *summary = NULL;
     const int rc = jobq_queue_step_summary(cli->queue, id_of(cli, job), &summary);
 
-    if (rc < 0 && rc != JOBQ_ENOTFOUND) /* a done job may remain only in the history */
+    /* Not finding the job is no error, because a done job is usually deleted with its steps. Other
+     * errors are printed, and the job is then shown without steps. */
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
         jobq__cli_fail(cli);
     return summary;
 }
 
+/* Returns the step for which the job is waiting now, or NULL. Such a job is stored as delayed. */
 static const jobq_step_info *find_waiting(const jobq_info *job, const jobq_step_summary *summary)
 {
     const bool is_delayed = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DELAYED;
@@ -79,10 +86,14 @@ void jobq__steps_json(jobq__cli *cli, const jobq_info *job, const jobq_step_summ
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
+/* Returns the RESULT cell: the step's error, its value as shortened JSON, or "" if it has none
+ * yet. */
 static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
 {
     const jobq_step *step = &info->step;
     const jobq_step_value value = step->value;
+    /* The value of an unfinished step is the cursor from which it will continue. A signal that no
+     * wait has taken yet is listed as unfinished too, but its value is the one that was sent. */
     const bool is_checkpoint =
         step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL;
     const char *text;
@@ -156,6 +167,7 @@ static void print_running(jobq__cli *cli, const jobq_step_summary *summary)
         printf("running    no step is reported; the last one was stored at %s\n", since);
 }
 
+/* Prints `text`, followed by the steps that have not been undone yet. */
 static void print_undo_state(jobq__cli *cli, const jobq_step_summary *summary, jobq__style style,
                              const char *text)
 {
@@ -171,6 +183,7 @@ static void print_undo_state(jobq__cli *cli, const jobq_step_summary *summary, j
     puts(jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
+/* Suggests a command, as in "`jobqueue retry ID` continues the job". */
 static void print_remedy(jobq__cli *cli, const jobq_info *job, const char *command,
                          const char *effect)
 {

@@ -50,7 +50,7 @@ static size_t fitting_length(const char *cell, size_t max, size_t *width_out)
     size_t n = strlen(cell), i = 0, width = 0;
 
     while (i < n) {
-        size_t length = jobq__utf8_step(cell + i, n - i);
+        size_t length = jobq__utf8_step(cell + i, n - i); /* 0 for an invalid byte */
         size_t next_width = length ? char_width((const unsigned char *)cell + i, length) : 1;
 
         if (width + next_width > max)
@@ -62,11 +62,18 @@ static size_t fitting_length(const char *cell, size_t max, size_t *width_out)
     return i;
 }
 
-void jobq__table_add(jobq__table *table, const char *cell)
+static size_t display_width(const char *cell)
 {
     size_t width;
 
     fitting_length(cell, UNLIMITED, &width);
+    return width;
+}
+
+void jobq__table_add(jobq__table *table, const char *cell)
+{
+    const size_t width = display_width(cell);
+
     if (width > table->column[table->next_column].width)
         table->column[table->next_column].width = width;
     if (width > 0)
@@ -83,6 +90,8 @@ void jobq__table_add_int(jobq__table *table, int64_t value)
     jobq__table_add(table, cell);
 }
 
+/* The titles are stored as the first row of cells. A leading '>' aligns the column to the right,
+ * and a leading '?' hides it until it gets a cell that is not empty. */
 void jobq__table_begin(jobq__table *table, const jobq__cli *cli, ...)
 {
     const char *title;
@@ -118,7 +127,8 @@ static size_t fitting_columns(const jobq__table *table)
     return count;
 }
 
-/* Spaces are printed only when text follows them, so that no line ends with spaces. */
+/* Prints the first `count` cells of a row side by side. Spaces are printed only when text follows
+ * them, so that no line ends with spaces. */
 static void print_aligned(const jobq__table *table, const char *const *row, size_t count)
 {
     size_t spaces = 0, width;
@@ -128,7 +138,7 @@ static void print_aligned(const jobq__table *table, const char *const *row, size
 
         if (table->column[i].is_hidden)
             continue;
-        fitting_length(row[i], UNLIMITED, &width);
+        width = display_width(row[i]);
         padding = table->column[i].width - width;
         spaces += table->column[i].align_right ? padding : 0;
         if (width > 0) {
@@ -139,7 +149,8 @@ static void print_aligned(const jobq__table *table, const char *const *row, size
     }
 }
 
-/* A cell that is wider than `max` is cut after a word. A single word is never cut. */
+/* Prints a cell. If it is wider than `max`, it is cut after a word and ends with " ...". The first
+ * word is always printed in full. */
 static void print_shortened(const char *cell, size_t max)
 {
     size_t width, n = fitting_length(cell, max, &width);
@@ -166,7 +177,7 @@ static void print_overflow(const jobq__table *table, const char *const *titles,
 
         if (!*row[i] || strcmp(row[i], "-") == 0)
             continue;
-        fitting_length(row[i], UNLIMITED, &width);
+        width = display_width(row[i]);
         fits = used + COLUMN_GAP + label + width <= max;
         printf("%s%*s", fits ? "" : "\n", fits ? COLUMN_GAP : INDENT, "");
         used = (fits ? used + COLUMN_GAP : INDENT) + label;
@@ -178,7 +189,8 @@ static void print_overflow(const jobq__table *table, const char *const *titles,
     }
 }
 
-/* Returns the start of the next row. */
+/* Points `row` at the cells that begin at `p`, with "" for missing ones. Returns the start of the
+ * next row. */
 static const char *read_row(const jobq__table *table, const char *p, const char **row)
 {
     const char *end = table->cells.p + table->cells.n;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shortens the stack traces of PHP and Python. dashboard/src/lib/trace.ts does the same in the
- * browser.
+ * Shortens the stack traces of PHP and Python, so that the application's own frames stand out. Two
+ * or more consecutive frames of libraries become one line, "... 12 library frames".
+ * dashboard/src/lib/trace.ts does the same in the browser.
  */
 #include "console/format/trace.h"
 
@@ -11,6 +12,7 @@
 #include "console/format/print.h"
 #include "util/str.h"
 
+/* A frame belongs to a library if its location contains one of these. */
 static const char *const library_markers[] = {
     "/vendor/", "/site-packages/", "/dist-packages/", "/lib/python3", "/lib64/python3",
     /* jobqueue's own packages, when they are used from its source tree */
@@ -31,7 +33,9 @@ static size_t indentation(const char *line)
     return strspn(line, " |");
 }
 
-/* Returns the end of the library frame that starts at `line`, with its source lines, or NULL. */
+/* Returns the end of the library frame that starts at `line`, or NULL if none does. A PHP frame is
+ * one line, `#3 /path(12): call()`. A Python frame is `File "/path", line 12, in f`, followed by
+ * source lines that are indented further. */
 static const char *skip_library_frame(const char *line)
 {
     const bool is_python = strncmp(line + indentation(line), "File \"", strlen("File \"")) == 0;
