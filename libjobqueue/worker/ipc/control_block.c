@@ -2,6 +2,9 @@
  *
  * Records shutdown requests, the exit code and the stop reason in the control block, which is in
  * memory that all processes of a worker share.
+ *
+ * The shutdown level only rises: from NONE to DRAIN (running jobs finish) to HARD (they are
+ * interrupted). The first stop reason and the first non-zero exit code are kept.
  */
 #include "worker/ipc/control_block.h"
 
@@ -17,6 +20,7 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
 {
     uint32_t none = JOBQ__STOP_NONE, current = atomic_load(&control_block->stop);
 
+    /* An explicit request is noted even if another reason, such as max_jobs, came first. */
     if (reason == JOBQ__STOP_SIGNAL || reason == JOBQ__STOP_COMMAND)
         atomic_store(&control_block->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
@@ -31,18 +35,22 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
 void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
                                         bool is_first)
 {
-    const bool hard = !is_first && (signal_number == SIGTERM || signal_number == SIGINT);
+    const bool interrupts_jobs = !is_first && (signal_number == SIGTERM || signal_number == SIGINT);
 
+    /* The worker reports its latest stop signal, but SIGHUP only if that was the first one. */
     if (is_first || signal_number != SIGHUP)
         atomic_store(&control_block->stop_signal, (uint32_t)signal_number);
     if (signal_number == SIGINT)
         atomic_store(&control_block->got_sigint, 1);
-    if (hard)
+    if (interrupts_jobs)
         atomic_store(&control_block->got_second_signal, 1);
-    jobq__control_block_stop(control_block, hard ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
+    jobq__control_block_stop(control_block,
+                             interrupts_jobs ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, /* number */ 0);
 }
 
+/* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
+ * ended. */
 void jobq__control_block_reach_limit(jobq__control_block *control_block)
 {
     atomic_store(&control_block->limit_reached, 1);
@@ -51,12 +59,13 @@ void jobq__control_block_reach_limit(jobq__control_block *control_block)
 
 void jobq__control_block_set_interrupted(jobq__control_block *control_block)
 {
-    /* Either signal may be the SIGINT, because pending signals arrive in no particular order. */
-    const bool by_user =
+    /* The exit code is that of Ctrl-C if a second signal forced the stop and one of the signals was
+     * SIGINT. It need not be the second, because pending signals arrive in no particular order. */
+    const bool forced_by_ctrl_c =
         atomic_load(&control_block->got_sigint) && atomic_load(&control_block->got_second_signal);
 
     jobq__control_block_set_exit_code(control_block,
-                                      by_user ? JOBQ_EXIT_SIGINT : JOBQ_EXIT_INTERRUPTED);
+                                      forced_by_ctrl_c ? JOBQ_EXIT_SIGINT : JOBQ_EXIT_INTERRUPTED);
 }
 
 void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code)
@@ -69,7 +78,8 @@ void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32
 #define STOP_FORMAT(name, format) format,
 static const char *const stop_formats[] = {JOBQ__STOP_LIST(STOP_FORMAT)};
 
-/* A format may contain "%lld" for stop_number, and after that "%s" for a plural ending. */
+/* Fills in the format of the stop reason: "ran %lld job%s" becomes "ran 12 jobs". Both placeholders
+ * are optional. They are replaced by hand, so that snprintf gets only literal formats. */
 void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
                                       size_t size)
 {

@@ -24,7 +24,7 @@ enum {
     JOBQ__PAUSED_AT_LIMIT = 2   /* the pool is about to be recycled (master/recycle.c) */
 };
 
-/* Stop reasons, in order of precedence. The first reason that is set is kept. */
+/* Why a worker stops, with the message for its log. The first reason that is set is kept. */
 #define JOBQ__STOP_LIST(X)                                                     \
     X(NONE, "")                                                                \
     X(SIGNAL, "shutdown requested")                                            \
@@ -48,8 +48,9 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
-/* The store's counters of restart requests at one moment, by which later requests are recognized.
- * They are JOBQ__RESTART_MARK_UNKNOWN until they have been read. */
+/* A restart request increments a counter in the store. A "restart mark" is a snapshot of those
+ * counters, so a higher value in the store means a newer request. The values are
+ * JOBQ__RESTART_MARK_UNKNOWN until they have been read. */
 typedef struct {
     jobq__atomic_i64 generation, control_version;
 } jobq__shared_mark;
@@ -68,17 +69,19 @@ static inline jobq_restart_mark jobq__shared_mark_get(const jobq__shared_mark *s
 }
 
 typedef struct {
-    /* master, signals, handlers (jobq_worker_stop): compare-and-swap upwards only */
-    jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_* */
-    /* Set by a signal or by stop(), even if a limit was reached first. */
+    /* Written by any process: */
+    jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_*; it only increases */
+    /* The stop was asked for (by a signal, an operator or stop()), and is not just due to a
+     * limit. */
     jobq__atomic_u32 stop_requested;
     jobq__atomic_u32 got_sigint, got_second_signal;
-    jobq__atomic_u32 stop_signal;   /* see jobq_worker_stop_signal */
+    jobq__atomic_u32 stop_signal;   /* the latest signal that asked for the stop, or 0 */
     jobq__atomic_u32 stop_reason;   /* JOBQ__STOP_* */
-    jobq__atomic_i64 stop_number;   /* the %lld of the reason */
+    jobq__atomic_i64 stop_number;   /* replaces %lld in the reason's message */
     jobq__atomic_u32 paused;        /* JOBQ__PAUSED_* flags */
     jobq__atomic_u32 limit_reached; /* the pool stops when it has no jobs (master/recycle.c) */
-    /* dispatcher */
+
+    /* Written by the dispatcher: */
     jobq__shared_mark restart_mark;   /* later requests restart the worker */
     jobq__shared_mark seen_mark;      /* the requests seen so far, which the next worker ignores */
     jobq__atomic_u32 ready;           /* serving: connected, not draining, not paused */
@@ -94,26 +97,30 @@ typedef struct {
     jobq__atomic_u32 assigned; /* jobs in children */
     /* The number of children that the master maintains. Only autoscaling changes it. */
     jobq__atomic_u32 processes;
-    jobq__atomic_u32 spare; /* 1 while an event needs an additional child (scheduler/long_wait.c) */
-    jobq__atomic_i64 next_delivery;
+    /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
+    jobq__atomic_u32 spare;
+    jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
     jobq__atomic_i64 jobs_run;      /* handlers that ran (compared with the worker's job limit) */
     jobq__atomic_u32 child_started; /* child: one has completed its startup */
-    /* any process: an outage of something that the application needs (common/loop_events.c) */
+
+    /* Written by any process while the application cannot start jobs, for example because its
+     * database is down (common/loop_events.c). */
     struct {
         jobq__atomic_i64 since_ms;   /* 0 if there is none */
-        jobq__atomic_i64 min_end_ms; /* an earlier success does not end it */
-        jobq__atomic_u32 unlogged;   /* set once `cause` is written */
+        jobq__atomic_i64 min_end_ms; /* the outage lasts at least until then */
+        jobq__atomic_u32 unlogged;   /* `cause` is complete and has yet to be logged */
         char cause[512];
     } app_outage;
-    /* master */
-    jobq__atomic_u32 replaced; /* a restart has begun; the ready_file is the next worker's */
+
+    /* Written by the master: */
+    jobq__atomic_u32 replaced; /* a new worker is taking over, and now owns the ready_file */
     jobq__atomic_u32 dispatcher_starts;
     jobq__atomic_i64 master_round_ms; /* when its loop last ran, on the monotonic clock */
     /* Set during long waits. A child clears it and wakes the master. */
     jobq__atomic_u32 master_sleeping;
     char worker_id[JOBQ__WORKER_ID_SIZE];
-    uint32_t slot_count;
+    uint32_t slot_count; /* the number of per-child areas in shared memory (shm.h) */
 } jobq__control_block;
 
 /* Requests a shutdown at a JOBQ__SHUTDOWN_* level. `number` is shown in the message of the
@@ -123,7 +130,8 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
 /* Applies a stop signal. The first one drains, and a later TERM or INT ends running handlers. */
 void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
                                         bool is_first);
-/* Pauses the pool so that it can stop, as the option recycle_scope asks. */
+/* Begins to recycle the whole pool at a limit such as recycle_time (master/recycle.c): it starts no
+ * more jobs, and exits when the running ones have ended. */
 void jobq__control_block_reach_limit(jobq__control_block *control_block);
 /* Sets the exit code of a worker that has interrupted a job. */
 void jobq__control_block_set_interrupted(jobq__control_block *control_block);

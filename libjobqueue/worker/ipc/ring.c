@@ -3,12 +3,16 @@
  * Lock-free ring buffer with one producer and one consumer (see ring.h). Each message has an
  * eight-byte header. If a message does not fit before the end of the buffer, a WRAP marker sends
  * the reader back to the start.
+ *
+ * `head` and `tail` count all bytes ever written and freed. The size is a power of two, so `offset
+ * & (size - 1)` is the position in the buffer. A header holds the length, or WRAP.
  */
 #include "worker/ipc/ring.h"
 
 enum { HEADER_SIZE = 8 };
 #define WRAP UINT32_MAX /* too large for an enum */
 
+/* Returns the space that a message of n bytes takes: the header, and n rounded up to 8. */
 static uint64_t padded_size(size_t n)
 {
     return HEADER_SIZE + (((uint64_t)n + 7) & ~(uint64_t)7);
@@ -19,7 +23,8 @@ static char *data_at(const jobq__ring *ring, char *base, uint64_t offset)
     return base + ring->offset + (offset & (ring->size - 1));
 }
 
-/* Bytes to skip so that `need` fits in one piece. */
+/* Returns the bytes to leave unused at the end of the buffer, so that `need` bytes are
+ * contiguous. */
 static uint64_t skip_for(const jobq__ring *ring, uint64_t head, uint64_t need)
 {
     uint64_t remaining = ring->size - (head & (ring->size - 1));

@@ -16,10 +16,10 @@ typedef _Atomic uint32_t jobq__atomic_u32;
 typedef _Atomic int64_t jobq__atomic_i64;
 typedef _Atomic uint64_t jobq__atomic_u64;
 
-/* Ring buffer with one producer and one consumer. Messages are contiguous, and offsets
+/* Ring buffer with one producer and one consumer. Messages are contiguous, and head and tail
  * only increase:
  *
- *   | len | bytes, padded to 8 | len | ... | WRAP |     data[offset % size]
+ *   | len | bytes, padded to 8 | len | ... | WRAP |     (WRAP: continue at the start)
  *   ^ tail (consumer)                      ^ head (producer)
  *
  * The producer publishes a message by advancing head, and the consumer frees it by advancing tail.

@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the four shared-memory mappings before the first fork: the control block with the slots
- * (one area per child process), the overflow buffers for large bodies, those for large results, and
- * the delivery table (one entry per reserved job). The overflow buffers occupy only address space
- * until they are used.
+ * Creates the memory that the processes of a worker share, and the pipes by which they wake each
+ * other. There are four mappings, all made before the first fork:
+ *
+ * - the control block (the state of the whole worker), followed by one "slot" per child process;
+ * - a buffer per slot for a job body that is too large for the slot's ring buffer;
+ * - the same for a large result;
+ * - the delivery table, with one entry per reserved job.
+ *
+ * A worker without children has only the control block. The buffers occupy only address space until
+ * they are used.
  */
 #include "worker/ipc/shm.h"
 
@@ -17,6 +23,7 @@
 #include "util/platform.h"
 
 enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_MIN = 64 };
+enum { SLOTS_PER_PROCESS = 2 }; /* a replacement starts before the old child exits */
 
 static size_t round_to_pages(size_t n)
 {
@@ -31,7 +38,7 @@ static size_t control_block_size(void)
 }
 
 /* Sets the error and returns NULL on failure. */
-static void *map(size_t n, const char *purpose)
+static void *map_shared(size_t n, const char *purpose)
 {
     void *p =
         mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -64,10 +71,13 @@ static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
     return 0;
 }
 
-static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurrency, size_t max_body,
-                    size_t max_result)
+/* Creates what only a worker with children needs. `concurrency` is the number of jobs that a child
+ * can run at once. */
+static int create_pool_resources(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
+                                 size_t max_body, size_t max_result)
 {
-    const uint32_t slots = 2 * processes;
+    const uint32_t slots = SLOTS_PER_PROCESS * processes;
+    /* The table has two more entries for each further job that a child can run at once. */
     const size_t deliveries =
         (size_t)processes * (DELIVERIES_PER_PROCESS + 2 * (size_t)(concurrency - 1));
 
@@ -75,23 +85,25 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
     shared->delivery_count = deliveries < DELIVERIES_MIN ? DELIVERIES_MIN : deliveries;
     shared->result_buffer_size = round_to_pages(max_result);
     if (shared->body_buffer_size) {
-        shared->body_buffers = map(shared->body_buffer_size * slots, "large bodies");
+        shared->body_buffers = map_shared(shared->body_buffer_size * slots, "large bodies");
         if (!shared->body_buffers)
             return JOBQ_ENOMEM;
     }
     if (shared->result_buffer_size) {
-        shared->result_buffers = map(shared->result_buffer_size * slots, "large results");
+        shared->result_buffers = map_shared(shared->result_buffer_size * slots, "large results");
         if (!shared->result_buffers)
             return JOBQ_ENOMEM;
     }
     shared->deliveries =
-        map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries");
+        map_shared(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries");
     if (!shared->deliveries)
         return JOBQ_ENOMEM;
+    /* A child with concurrent jobs runs an event loop, which can wait for a pipe but not for a
+     * futex. */
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }
 
-static void clear_slots(const jobq__shared *shared)
+static void init_slots(const jobq__shared *shared)
 {
     for (uint32_t i = 0; i < shared->control_block->slot_count; i++) {
         jobq__slot *slot = jobq__slot_at(shared, i);
@@ -105,16 +117,17 @@ static void clear_slots(const jobq__shared *shared)
 static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                        size_t max_body, size_t max_result)
 {
-    const uint32_t slots = 2 * processes; /* a replacement starts before the old child exits */
+    const uint32_t slots = SLOTS_PER_PROCESS * processes;
     int rc;
 
     shared->concurrency = concurrency;
+    /* slot.c shows the layout. The cache line leaves room to align the rings. */
     shared->slot_size =
         round_to_pages(sizeof(jobq__slot) + JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE +
                        JOBQ__RESULT_RING_SIZE + (concurrency - 1) * sizeof(jobq__run) +
                        concurrency * (sizeof(jobq__progress_report) + sizeof(jobq__log_ring)));
     shared->size = control_block_size() + slots * shared->slot_size;
-    shared->control_block = map(shared->size, "slots");
+    shared->control_block = map_shared(shared->size, "slots");
     if (!shared->control_block)
         return JOBQ_ENOMEM;
 
@@ -128,10 +141,10 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     if (rc >= 0)
         rc = open_wakeup(shared->master_wakeup);
     if (rc >= 0 && processes > 0)
-        rc = map_pool(shared, processes, concurrency, max_body, max_result);
+        rc = create_pool_resources(shared, processes, concurrency, max_body, max_result);
     if (rc < 0)
         return rc;
-    clear_slots(shared);
+    init_slots(shared);
     return 0;
 }
 
@@ -156,11 +169,11 @@ static void close_wakeup(int fds[2])
     fds[0] = fds[1] = -1;
 }
 
-/* Closes all pipes except that of slot i. Pass slot_count to close all of them. */
-static void close_slot_wakeups(jobq__shared *shared, uint32_t i)
+/* Closes all pipes except that of kept_slot. Pass slot_count to close all of them. */
+static void close_slot_wakeups(jobq__shared *shared, uint32_t kept_slot)
 {
     for (uint32_t k = 0; shared->slot_wakeups && k < shared->control_block->slot_count; k++)
-        if (k != i)
+        if (k != kept_slot)
             close_wakeup(shared->slot_wakeups[k]);
 }
 
@@ -183,6 +196,7 @@ void jobq__shared_free(jobq__shared *shared)
     memset(shared, 0, sizeof(*shared));
 }
 
+/* Unmaps an array of `count` areas of `size` bytes each, except for area i. */
 static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
 {
     if (i > 0)
@@ -191,6 +205,7 @@ static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
         munmap(base + size * (i + 1), size * (count - i - 1));
 }
 
+/* Called in a new child, so that a faulty handler cannot corrupt the jobs of other children. */
 void jobq__shared_restrict_to_slot(jobq__shared *shared, uint32_t slot)
 {
     close_slot_wakeups(shared, slot);

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shared memory of the master (the supervisor), the dispatcher (which fetches and acknowledges
- * jobs) and the children (which run handlers), mapped before the first fork. It holds one control
- * block and one slot per child. A slot is the child's state plus a ring buffer for jobs and one for
- * results. A delivery is one reservation of a job; slots refer to it by its number. A job's
- * fence is its fencing token, which increases with each delivery.
+ * Shared memory of the master (the supervising process), the dispatcher (which fetches and
+ * acknowledges jobs) and the children (which run handlers), mapped before the first fork.
  *
- * There are no locks, so any process may be killed at any time. A process name in a field's comment
- * identifies the writer. Fields have one writer unless stated otherwise.
+ * - The control block holds the state of the whole worker.
+ * - A slot holds one child's state, a ring buffer of jobs for it, and one of results from it. A
+ *   body or result that is too large for its ring goes into the slot's "overflow buffer".
+ * - A delivery is one reservation of a job. Slots refer to it by a serial number.
+ * - A fence is a job's fencing token, which increases with each delivery.
+ * - A step is a named part of a handler whose result is saved, so that a retry can skip it.
+ *
+ * There are no locks, so any process may be killed at any time. A field's comment that begins with
+ * a process ("child: ...") names the writer. Fields have one writer unless stated otherwise.
  */
 #ifndef JOBQ_WORKER_IPC_SHM_H
 #define JOBQ_WORKER_IPC_SHM_H
@@ -23,6 +27,7 @@
 /* A ring message is a fixed header followed by strings, in the order of their length fields. */
 enum { JOBQ__MSG_JOB = 1, JOBQ__MSG_EVENT = 2 };
 
+/* From the dispatcher to a child: a job to run, or an event for the application's listeners. */
 typedef struct {
     uint32_t kind; /* JOBQ__MSG_* */
     int32_t version;
@@ -40,7 +45,9 @@ typedef struct {
     uint32_t id_n, queue_n, name_n, header_n, event_n;
     uint32_t data_n;
     uint64_t body_n;
-    uint64_t dead_job_n; /* a failure hook's dead job (jobq__info_pack), which follows the body */
+    /* If this job runs the `failed` callback of a dead job: the length of that job's description
+     * (jobq__info_pack), which follows the body. */
+    uint64_t dead_job_n;
 } jobq__job_message;
 
 /* From a child to the dispatcher: how a job has ended. */
@@ -48,25 +55,25 @@ typedef struct {
     uint64_t delivery;
     uint32_t outcome;     /* jobq_outcome */
     uint32_t job_error_n; /* length of the encoded error that follows */
-    int64_t delay_ms;     /* -1 = none */
+    int64_t delay_ms;     /* the requested delay before the next attempt; -1 = none */
     int64_t ran_us;       /* handler time; -1 = it never started */
     int64_t ended_mono_ms;
     jobq_usage usage;
     /* Length of the encoded result, which follows the error or is in the overflow buffer. */
     uint32_t result_n;
-    uint32_t log_n; /* length of the job's log, which ends the message */
-    int64_t log_dropped;
+    uint32_t log_n;      /* length of the job's log, which ends the message */
+    int64_t log_dropped; /* lines that did not fit into the log */
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
-    uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
+    uint8_t has_reset_limits;   /* a step was saved, so the job gets all its tries again */
     uint8_t in_step;            /* the attempt ended inside a step */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
-    jobq__cause cause;
+    jobq__cause cause;  /* details of why the attempt ended */
 } jobq__result_message;
 
 /* Life cycle of a slot (slot.c):
  *
- *   FREE --fork--> STARTING --child is ready--> LIVE --reaped--> DEAD --jobs settled--> FREE */
+ *   FREE --fork--> STARTING --child is ready--> LIVE --reaped--> DEAD --results stored--> FREE */
 enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
 
 /* State of a delivery, kept as number << 2 | state in states[number % JOBQ__SLOT_CAPACITY]. The
@@ -87,14 +94,18 @@ enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY }
 
 enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536, JOBQ__RUNNING_STEP_SIZE = 144 };
 
-/* The step that a job is running, if the store does not know of it yet. Otherwise `name` is
- * empty. */
+/* The step that a job is running, for the worker's status report. `name` is empty if the step's
+ * start is already in the store. `occurrence` tells steps with the same name apart. */
 typedef struct {
     int64_t occurrence, started_at_ms;
     char name[JOBQ__RUNNING_STEP_SIZE];
 } jobq__step_report;
 
-/* A "run entry": one running job. The child writes it and the master reads it. */
+/* A "run entry": what a child publishes about one running job. The master uses it to enforce the
+ * timeout, and the dispatcher to decide the job's outcome if the child dies.
+ *
+ * Entries are reused without being cleared. So instead of a flag, a field such as step_delivery
+ * holds a delivery number, and counts as set if that equals delivery_number. */
 typedef struct {
     jobq__atomic_u64 delivery_number; /* 0 = none; written last */
     jobq__atomic_i64 started_ms, deadline_ms /* monotonic, 0 = none */, grace_ms;
@@ -104,17 +115,18 @@ typedef struct {
     jobq__atomic_u32 interrupt_kind; /* JOBQ_INTERRUPT_* */
     jobq__atomic_u64 interrupt_sent_to;
     jobq__atomic_i64 interrupt_sent_ms;
-    /* Child: the delivery that called jobq_job_done_statement. */
+    /* These two correspond to has_done_statement and has_reset_limits in jobq__result_message. */
     jobq__atomic_u64 done_statement_delivery;
-    jobq__atomic_u64 reset_limits_delivery; /* likewise, for jobq__job_reset_limits */
+    jobq__atomic_u64 reset_limits_delivery;
     jobq__atomic_u64 log_delivery; /* child: the delivery whose lines are in jobq__slot_log */
-    /* The job's current timeout and running step, if step_delivery is its delivery number. */
+    /* Set while the job is inside a step, which the following fields describe. */
     jobq__atomic_u64 step_delivery;
     int64_t step_timeout_ms, step_backoff_ms;
     char running_step[JOBQ__RUNNING_STEP_SIZE];
     jobq__atomic_u64 step_report_sequence; /* a seqlock, as in jobq__progress_report */
     jobq__step_report step_report;
-    /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
+    /* An outcome that is known before the handler returns. The dispatcher uses it if the child dies
+     * first. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__cause recorded_cause;
     jobq__atomic_i64 recorded_delay_ms;
@@ -130,7 +142,8 @@ typedef struct {
     char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
 } jobq__progress_report;
 
-/* Values of `vetoed`: a `looping` listener has returned false, or has failed. */
+/* Values of a slot's `vetoed`. The child accepts no jobs, because a listener of the `looping` event
+ * (emitted before each job, as in Laravel) has returned false or has failed. */
 enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
 
 /* Values of `sleeping`. ASLEEP_ON_FD: the child runs an event loop and is woken through the slot's
@@ -144,18 +157,20 @@ typedef struct {
      * wakeup pipe (-1 = none). */
     uint32_t concurrency;
     int wakeup_fd;
-    /* Child: the encoded error of the latest recorded outcome. It comes before `started` because
-     * clearing it would allocate its pages. */
+    /* Child: the encoded error that belongs to the latest recorded_outcome of a run entry. */
     char recorded_error[JOBQ__RECORDED_ERROR_SIZE];
-    jobq_trace trace;            /* child: where it died. Likewise, only its location is cleared. */
-    jobq__atomic_u32 started;    /* child: the child.started listeners have finished */
-    _Atomic int32_t pid;         /* master */
-    _Atomic int32_t wait_status; /* master, before DEAD: as from waitpid */
-    jobq__atomic_u32 wakeup;     /* futex, incremented by any process to wake the child */
-    jobq__atomic_u32 sleeping;   /* child; a wakeup by pipe resets it to AWAKE */
+    jobq_trace trace; /* child: the stack trace of where it died */
+
+    /* jobq__slot_clear zeroes everything from here on. The two large fields above are left out,
+     * because writing to them would make the kernel allocate their pages. */
+    jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
+    _Atomic int32_t pid;               /* master */
+    _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
+    jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
+    jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
     jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
     jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
-    jobq__atomic_u32 lost_connection;  /* child: see jobq_worker_abandon_connection */
+    jobq__atomic_u32 lost_connection;  /* child: a database connection is unusable */
     jobq__atomic_u32 retiring;         /* child: will exit after the running job */
     jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child or master: the child will retire soon, so its replacement is forked in advance */
@@ -172,11 +187,11 @@ typedef struct {
     jobq__atomic_u32 recorded_error_n;
     jobq__atomic_u64 recorded_error_delivery;
     bool has_json_output; /* master, before the fork: it wraps the child's stdout in JSON */
-    /* Child, in that case: the job that wrote what is in its stdout pipe, or "". */
+    /* Child, if has_json_output: the job whose output is in the stdout pipe, or "". */
     char output_job_id[JOBQ_ID_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
-    jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY];
-    jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY]; /* dispatcher */
+    jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY]; /* see JOBQ__ASSIGNED */
+    jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY];  /* dispatcher: see JOBQ__MARK_LOST */
     /* Bytes in the overflow buffer for bodies. The dispatcher sets it and the child resets it. */
     jobq__atomic_i64 overflow_used;
     /* Length and delivery number of the result in the overflow buffer. The child sets the number
@@ -185,9 +200,9 @@ typedef struct {
     jobq__atomic_u64 large_result_owner;
     jobq__atomic_u32 progress_updates; /* child: incremented with each progress report */
     jobq__atomic_i64 jobs_run;         /* child: handlers it ran */
-    jobq__usage_meter meter;           /* child */
+    jobq__usage_meter meter;           /* child: measures a job's CPU time and memory */
     jobq_usage final_usage;            /* master, before DEAD: of the job that was running */
-    /* Child: the options of a handler that the resolver found (scheduler/resolve.h). */
+    /* Child: the options of a handler that it has looked up on demand (scheduler/resolve.h). */
     jobq__policy resolved_policy;
     jobq__ring jobs, results;
 } jobq__slot;
@@ -212,7 +227,7 @@ enum {
     JOBQ__DELIVERY_NONE,
     JOBQ__DELIVERY_PREFETCHED /* reserved, but not sent to a child */,
     JOBQ__DELIVERY_ASSIGNED /* in a slot */,
-    JOBQ__DELIVERY_POSTPONED /* ended and no longer in a slot; the store has it locked */
+    JOBQ__DELIVERY_POSTPONED /* ended; writing its outcome met a database lock and is retried */
 };
 
 /* What must be written to the store before a job starts (scheduler/write_ahead.h). START: the job
@@ -220,6 +235,7 @@ enum {
  * limit. */
 enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2, JOBQ__WRITE_AHEAD_RATE = 4 };
 
+/* One reserved job. After a crash, the next dispatcher continues from these entries. */
 typedef struct {
     jobq__atomic_u32 state; /* JOBQ__DELIVERY_*; written after the other fields */
     uint32_t slot;          /* valid when ASSIGNED */
@@ -228,16 +244,18 @@ typedef struct {
     jobq_counters counters;
     jobq__policy policy;
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
-    int64_t waited_ms;             /* how long the job had been ready when it was delivered */
-    int32_t version, handler;      /* index of the registered handler, or -1 */
-    uint8_t priority, is_hook_job; /* a hook job runs a dead job's `failed` callback */
-    uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */
-    uint8_t admission;             /* JOBQ_ADMISSION_* */
-    bool was_rescued;              /* its previous worker died */
-    bool is_coordinated;           /* its settlement may write to the coordinator's journal */
-    bool in_step;                  /* the attempt ended inside a step */
-    jobq__cause cause;             /* see jobq__attempt_end */
-    uint16_t concurrency;          /* the handler's limit per child */
+    int64_t waited_ms; /* how long the job had been ready when it was delivered */
+    int32_t version;
+    int32_t handler; /* index of the registered handler, or -1 */
+    uint8_t priority;
+    uint8_t is_hook_job;  /* it runs a dead job's `failed` callback */
+    uint8_t write_ahead;  /* JOBQ__WRITE_AHEAD_* */
+    uint8_t admission;    /* JOBQ_ADMISSION_*: how it counts against limits */
+    bool was_rescued;     /* its previous worker died */
+    bool is_coordinated;  /* its outcome may affect a limit, a chain or a batch */
+    bool in_step;         /* the attempt ended inside a step */
+    jobq__cause cause;    /* details of why the attempt ended */
+    uint16_t concurrency; /* the handler's limit per child */
     struct {
         jobq_outcome outcome;
         int64_t delay_ms, ran_us;
@@ -297,6 +315,8 @@ static inline char *jobq__slot_result_buffer(const jobq__shared *shared, size_t 
     return shared->result_buffers + i * shared->result_buffer_size;
 }
 
+/* slot.c. `number` is a delivery number. */
+
 /* Returns run entry i. All but the first are located after the rings. */
 jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i);
 /* Returns the run entry of a delivery, or NULL. */
@@ -304,7 +324,6 @@ jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number);
 uint32_t jobq__slot_running(const jobq__slot *slot); /* number of running jobs */
 uint64_t jobq__slot_oldest(const jobq__slot *slot);  /* lowest running delivery number, or 0 */
 
-/* slot.c */
 void jobq__slot_clear(jobq__slot *slot); /* resets the slot to FREE */
 /* Makes a system call only if the child is sleeping. */
 void jobq__slot_wake(jobq__slot *slot);
@@ -324,7 +343,7 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
 /* Frees the overflow buffer for bodies and returns its pages to the kernel. */
 void jobq__slot_release_body(jobq__slot *slot, char *overflow);
 /* Does the same for the result buffer. */
-void jobq__slot_release_result(jobq__slot *slot, char *out);
+void jobq__slot_release_result(jobq__slot *slot, char *overflow);
 jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i); /* of run entry i */
 /* Child: overwrites the progress of run entry i. n must not exceed JOBQ__PROGRESS_SIZE. */
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,

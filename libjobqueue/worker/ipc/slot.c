@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Operations on a slot, the shared memory through which one child process receives jobs and reports
- * on them (see shm.h): job states, wakeups and progress reports. `number` identifies a delivery
- * (one reservation of a job). A "run entry" describes one running job. A mark is a flag that the
- * dispatcher process sets on a job. Entries of `states` and `marks` hold `number` above 2 state
- * bits or 3 flag bits.
+ * on them (see shm.h). The dispatcher is the process that sends the jobs.
+ *
+ * - `number` is the serial number of a delivery (one reservation of a job).
+ * - A "run entry" describes one running job.
+ * - A mark is a flag, such as "cancelled", that the dispatcher sets on a job.
+ *
+ * The arrays `states` and `marks` are indexed by number % JOBQ__SLOT_CAPACITY, so later jobs reuse
+ * their elements. Each element therefore names its job: it is number << bits | value.
  *
  * A slot is laid out as follows, where N is the number of jobs that a child can run at once:
  *
@@ -25,7 +29,7 @@
 
 enum { STATE_MASK = (1 << JOBQ__STATE_BITS) - 1, MARK_BITS = 3, MARK_MASK = (1 << MARK_BITS) - 1 };
 
-static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
+static void reset_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 {
     atomic_store_explicit(&ring->head, 0, memory_order_relaxed);
     atomic_store_explicit(&ring->tail, 0, memory_order_relaxed);
@@ -35,14 +39,16 @@ static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 
 void jobq__slot_clear(jobq__slot *slot)
 {
-    const uint32_t start =
+    const uint32_t rings_offset =
         (sizeof(jobq__slot) + JOBQ__CACHE_LINE - 1) / JOBQ__CACHE_LINE * JOBQ__CACHE_LINE;
+    /* The fields before `started` are constant, or so large that zeroing them would waste
+     * memory. */
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
     slot->trace.location[0] = '\0';
-    set_ring(&slot->jobs, JOBQ__JOB_RING_SIZE, start);
-    set_ring(&slot->results, JOBQ__RESULT_RING_SIZE, start + JOBQ__JOB_RING_SIZE);
+    reset_ring(&slot->jobs, JOBQ__JOB_RING_SIZE, rings_offset);
+    reset_ring(&slot->results, JOBQ__RESULT_RING_SIZE, rings_offset + JOBQ__JOB_RING_SIZE);
     for (uint32_t i = 1; i < slot->concurrency; i++)
         memset(jobq__slot_run(slot, i), 0, sizeof(jobq__run));
     atomic_store(&slot->state, JOBQ__SLOT_FREE);
@@ -56,7 +62,7 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
     return i == 0 ? &writable->run : (jobq__run *)(void *)after_rings + (i - 1);
 }
 
-/* Returns the progress report of run entry i. */
+/* Returns the progress report of run entry i. The reports begin where run entry N would be. */
 static jobq__progress_report *slot_progress(const jobq__slot *slot, uint32_t i)
 {
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
@@ -67,6 +73,7 @@ jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
     return (jobq__log_ring *)(void *)slot_progress(slot, slot->concurrency) + i;
 }
 
+/* Returns how many run entries the child has used so far. Only those need to be searched. */
 static uint32_t used_runs(const jobq__slot *slot)
 {
     const uint32_t used = atomic_load_explicit(&slot->runs_used, memory_order_acquire);
@@ -104,13 +111,15 @@ uint64_t jobq__slot_oldest(const jobq__slot *slot)
     return oldest;
 }
 
+/* Wakes the child: through its pipe if it waits in an event loop, and otherwise through the futex.
+ * Of several callers, only the one that resets `sleeping` writes to the pipe. */
 void jobq__slot_wake(jobq__slot *slot)
 {
-    uint32_t by_fd = JOBQ__ASLEEP_ON_FD;
+    uint32_t expected = JOBQ__ASLEEP_ON_FD;
 
     atomic_fetch_add(&slot->wakeup, 1);
     if (atomic_load(&slot->sleeping) == JOBQ__ASLEEP_ON_FD &&
-        atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
+        atomic_compare_exchange_strong(&slot->sleeping, &expected, JOBQ__AWAKE))
         jobq__fd_wake(slot->wakeup_fd);
     else if (atomic_load(&slot->sleeping))
         jobq__os_word_wake(&slot->wakeup);
@@ -179,6 +188,7 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
     return value >> MARK_BITS == number && value & mark;
 }
 
+/* Frees the buffer that held a body too large for the ring, and returns its pages to the kernel. */
 void jobq__slot_release_body(jobq__slot *slot, char *overflow)
 {
     const int64_t used = atomic_load(&slot->overflow_used);
@@ -188,12 +198,12 @@ void jobq__slot_release_body(jobq__slot *slot, char *overflow)
     atomic_store(&slot->overflow_used, 0);
 }
 
-void jobq__slot_release_result(jobq__slot *slot, char *out)
+void jobq__slot_release_result(jobq__slot *slot, char *overflow)
 {
     const int64_t used = atomic_load(&slot->large_result_n);
 
     if (used > 0)
-        madvise(out, (size_t)used, MADV_REMOVE);
+        madvise(overflow, (size_t)used, MADV_REMOVE);
     atomic_store(&slot->large_result_n, 0);
     atomic_store(&slot->large_result_owner, 0);
 }
@@ -233,7 +243,8 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
     return atomic_load(&progress->sequence) == sequence ? n : 0;
 }
 
-/* This function and the next use a seqlock in the same way as the two above. */
+/* Publishes the step (a named part of the handler) that the job is in, for status reports. This
+ * function and the next use a seqlock in the same way as the two above. */
 void jobq__slot_write_step(jobq__run *run, jobq_running_step step)
 {
     jobq__step_report *report = &run->step_report;

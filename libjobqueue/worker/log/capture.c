@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs in the master (the supervising process) and forwards the output of the children and of the
- * dispatcher, which logs the job results. When an output is congested, the master stops reading the
- * pipes that feed it. If the program that reads the output makes no progress for a second, the
- * master reads those pipes again, and drops and counts their lines.
+ * Runs in the master (the supervising process). It reads the stdout and stderr pipes ("streams") of
+ * the other processes, and forwards whole lines to the worker's real outputs. Those processes are
+ * the children, which run jobs, and the dispatcher, which logs the results.
  *
- * A job's output should precede the log line about its result. The dispatcher's output is therefore
- * deferred until everything that was in the children's pipes at that time is forwarded.
+ * - A job's output should precede the log line about its result. The dispatcher's output is
+ *   therefore deferred until the bytes that were then in the children's pipes (their "backlog") are
+ *   forwarded.
+ * - Text without a final newline (a "partial line") gets one when the job that printed it has
+ *   ended. The master learns that from the child's slot, its area of shared memory.
+ * - When an output is congested, the master stops reading the pipes that feed it. If the program
+ *   that reads the output makes no progress for a second, the master reads those pipes again, and
+ *   drops and counts their lines.
  */
 #include "worker/log/capture.h"
 
@@ -22,9 +27,9 @@ enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
 /* ---- forwarding ------------------------------------------------------------------------------ */
 
-static jobq__output *target_of(const jobq__capture *capture, const jobq__stream *stream)
+static jobq__output *output_for(const jobq__capture *capture, const jobq__stream *stream)
 {
-    if (stream->err)
+    if (stream->is_stderr)
         return capture->logger->err_writer;
     return stream->slot == JOBQ__CAPTURE_DISPATCHER ? &capture->logger->out
                                                     : capture->logger->children_writer;
@@ -35,13 +40,15 @@ typedef struct {
     const jobq__stream *stream;
 } forward_context;
 
+/* Passes complete lines to their output. In a JSON log, each line of a child's stdout is wrapped in
+ * an object. */
 static void forward_lines(void *user_data, const char *lines, size_t n)
 {
     const forward_context *context = user_data;
 
-    if (context->stream->err || context->stream->slot == JOBQ__CAPTURE_DISPATCHER ||
+    if (context->stream->is_stderr || context->stream->slot == JOBQ__CAPTURE_DISPATCHER ||
         !jobq__logger_is_json(context->capture->logger)) {
-        jobq__output_forward(target_of(context->capture, context->stream), lines, n);
+        jobq__output_forward(output_for(context->capture, context->stream), lines, n);
         return;
     }
     while (n > 0) {
@@ -70,8 +77,8 @@ void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream)
     jobq__lines_end(&stream->lines, forward_lines, &context);
 }
 
-/* Returns the lowest delivery number among the child's running jobs, or 0. The numbers increase
- * from job to job. */
+/* Returns the serial number of the child's oldest running job, or 0 if there is none. Later jobs
+ * have higher numbers. */
 static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream *stream)
 {
     return stream->exited || stream->slot == JOBQ__CAPTURE_DISPATCHER
@@ -82,25 +89,24 @@ static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream 
 /* Whether the job that printed the stream's partial line has ended. A child that is still starting
  * may yet complete the line. */
 static bool has_writer_finished(const jobq__capture *capture, const jobq__stream *stream,
-                                uint64_t oldest_delivery)
+                                uint64_t oldest_job)
 {
     if (stream->slot == JOBQ__CAPTURE_DISPATCHER)
         return false;
-    if (oldest_delivery != 0 && oldest_delivery <= stream->partial_line_delivery)
+    if (oldest_job != 0 && oldest_job <= stream->partial_line_job)
         return false;
     return atomic_load(&jobq__slot_at(capture->shared, (uint32_t)stream->slot)->started);
 }
 
-/* Terminates a partial line once the child has exited or finished the job that printed it.
- * `oldest_delivery` is the result of oldest_running(), and must have been read before the pipe was
- * found empty. In the opposite order, the job could print the rest of the line and finish between
- * the two checks, and the line would be split. */
-static void flush_partial_line(jobq__capture *capture, jobq__stream *stream,
-                               uint64_t oldest_delivery)
+/* Call this when the pipe is empty. Terminates a partial line once the child has exited or finished
+ * the job that printed it. `oldest_job` is the result of oldest_running(), and must have been read
+ * before the pipe was found empty. In the opposite order, the job could print the rest of the line
+ * and finish between the two checks, and the line would be split. */
+static void end_line_if_abandoned(jobq__capture *capture, jobq__stream *stream, uint64_t oldest_job)
 {
     if (stream->lines.partial.n == 0)
         return;
-    if (stream->exited || has_writer_finished(capture, stream, oldest_delivery))
+    if (stream->exited || has_writer_finished(capture, stream, oldest_job))
         jobq__stream_end_line(capture, stream);
 }
 
@@ -110,7 +116,8 @@ static void end_stream(jobq__capture *capture, jobq__stream *stream)
     jobq__stream_close(stream);
 }
 
-static void receive(jobq__capture *capture, jobq__stream *stream, size_t n)
+/* Handles the n bytes that have just been read into capture->chunk. */
+static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream, size_t n)
 {
     if (stream->slot == JOBQ__CAPTURE_DISPATCHER) {
         jobq__buf_add(&stream->deferred, capture->chunk, n);
@@ -119,11 +126,13 @@ static void receive(jobq__capture *capture, jobq__stream *stream, size_t n)
     }
     stream->backlog -= n < stream->backlog ? n : stream->backlog;
     add_lines(capture, stream, capture->chunk, n);
-    stream->partial_line_delivery = oldest_running(capture, stream);
+    stream->partial_line_job = oldest_running(capture, stream);
 }
 
-/* Call this before reading the pipe: the child starts its next job as soon as the pipe is empty. */
-static void identify_job(jobq__capture *capture, jobq__stream *stream)
+/* Notes which job wrote the data in a child's stdout pipe, for the "id" field of the JSON log, and
+ * ends a partial line of the previous job. Call this before reading the pipe, because the child
+ * starts its next job as soon as the pipe is empty. */
+static void update_job_id(jobq__capture *capture, jobq__stream *stream)
 {
     const jobq__slot *slot = jobq__slot_at(capture->shared, (uint32_t)stream->slot);
     const char *id = atomic_load(&slot->pid) == stream->pid ? slot->output_job_id : "";
@@ -133,20 +142,20 @@ static void identify_job(jobq__capture *capture, jobq__stream *stream)
     *stpncpy(stream->job_id, id, JOBQ_ID_SIZE - 1) = '\0';
 }
 
-/* Returns true if data was read. */
+/* Reads and handles one chunk, or closes the stream at its end. Returns true if data was read. */
 static bool read_stream(jobq__capture *capture, jobq__stream *stream)
 {
     const ssize_t n = read(stream->fd, capture->chunk, capture->chunk_size);
 
     if (n > 0) {
-        receive(capture, stream, (size_t)n);
+        forward_or_defer_chunk(capture, stream, (size_t)n);
         return true;
     }
     if (n < 0 && errno == EINTR)
         return false;
     stream->backlog = 0;
     if (n < 0 && errno == EAGAIN)
-        flush_partial_line(capture, stream, stream->oldest_delivery);
+        end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
     else
         end_stream(capture, stream);
     return false;
@@ -162,12 +171,13 @@ static bool poll_children(jobq__capture *capture)
 
         capture->child_polls[i] = (struct pollfd){
             .fd = stream->slot == JOBQ__CAPTURE_DISPATCHER ? -1 : stream->fd, .events = POLLIN};
-        stream->oldest_at_child_poll = oldest_running(capture, stream);
+        stream->oldest_job_at_child_poll = oldest_running(capture, stream);
     }
     return poll(capture->child_polls, capture->count, 0) >= 0;
 }
 
-/* Records how many bytes of each child must be forwarded before the dispatcher's output. */
+/* Records how many bytes of each child must be forwarded before the dispatcher's output. If a pipe
+ * is empty, the partial line of a finished job is forwarded at once. */
 static void measure_backlog(jobq__capture *capture)
 {
     if (!poll_children(capture))
@@ -178,26 +188,27 @@ static void measure_backlog(jobq__capture *capture)
         if (capture->child_polls[i].fd < 0)
             continue;
         if (!(capture->child_polls[i].revents & POLLIN))
-            flush_partial_line(capture, &capture->streams[i],
-                               capture->streams[i].oldest_at_child_poll);
+            end_line_if_abandoned(capture, &capture->streams[i],
+                                  capture->streams[i].oldest_job_at_child_poll);
         else if (ioctl(capture->child_polls[i].fd, FIONREAD, &n) == 0)
             capture->streams[i].backlog = (size_t)n;
     }
 }
 
-/* Partial lines of finished jobs also precede the dispatcher's output. */
-static void flush_partial_lines(jobq__capture *capture)
+/* Forwards the partial lines of finished jobs, which must also precede the dispatcher's output. */
+static void end_abandoned_lines(jobq__capture *capture)
 {
-    bool any = false;
+    bool has_partial_line = false;
 
     for (size_t i = 0; i < capture->count; i++)
-        any = any || (capture->streams[i].fd >= 0 && capture->streams[i].lines.partial.n > 0);
-    if (!any || !poll_children(capture))
+        has_partial_line = has_partial_line ||
+                           (capture->streams[i].fd >= 0 && capture->streams[i].lines.partial.n > 0);
+    if (!has_partial_line || !poll_children(capture))
         return;
     for (size_t i = 0; i < capture->count; i++)
         if (capture->child_polls[i].fd >= 0 && !(capture->child_polls[i].revents & POLLIN))
-            flush_partial_line(capture, &capture->streams[i],
-                               capture->streams[i].oldest_at_child_poll);
+            end_line_if_abandoned(capture, &capture->streams[i],
+                                  capture->streams[i].oldest_job_at_child_poll);
 }
 
 static bool has_backlog(const jobq__capture *capture)
@@ -208,20 +219,21 @@ static bool has_backlog(const jobq__capture *capture)
     return false;
 }
 
-/* Returns how long to delay reading the stream, or 0. */
+/* Returns how long to leave the stream unread because its output is congested, or 0. */
 static int64_t read_delay_ms(const jobq__capture *capture, const jobq__stream *stream,
                              int64_t now_ms)
 {
-    return stream->fd < 0 ? 0 : jobq__output_wait_ms(target_of(capture, stream), now_ms);
+    return stream->fd < 0 ? 0 : jobq__output_wait_ms(output_for(capture, stream), now_ms);
 }
 
+/* Forwards the dispatcher's deferred output, unless a child still has a backlog. */
 static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 {
     bool has_deferred = false;
 
     if (!capture->has_deferred || has_backlog(capture))
         return;
-    flush_partial_lines(capture);
+    end_abandoned_lines(capture);
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
 
@@ -251,20 +263,22 @@ static void watch_output(jobq__capture *capture, const jobq__output *out, size_t
         (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
 }
 
-/* Fills capture->polls and returns the poll timeout. */
-static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms, int64_t wait_ms)
+/* Fills capture->polls with the caller's descriptors, the streams and the three outputs, in that
+ * order. A stream that must not be read now gets -1, which poll() ignores. Returns the timeout. */
+static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t now_ms,
+                             int64_t wait_ms)
 {
     for (size_t i = 0; i < JOBQ__CALLER_FDS; i++)
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
-        const int64_t left_ms = read_delay_ms(capture, stream, now_ms);
+        const int64_t delay_ms = read_delay_ms(capture, stream, now_ms);
 
         capture->polls[JOBQ__CALLER_FDS + i] = (struct pollfd){
-            .fd = left_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
-        stream->oldest_delivery = oldest_running(capture, stream);
-        if (left_ms && left_ms < wait_ms)
-            wait_ms = left_ms;
+            .fd = delay_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
+        stream->oldest_job_at_poll = oldest_running(capture, stream);
+        if (delay_ms && delay_ms < wait_ms)
+            wait_ms = delay_ms;
     }
     watch_output(capture, &capture->logger->out, 0);
     watch_output(capture, &capture->logger->err, 1);
@@ -272,6 +286,7 @@ static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms,
     return wait_ms;
 }
 
+/* Reads either the dispatcher's streams or the children's. Returns true if any data was read. */
 static bool read_streams(jobq__capture *capture, bool from_dispatcher)
 {
     bool received = false;
@@ -282,12 +297,12 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
             capture->polls[JOBQ__CALLER_FDS + i].fd < 0)
             continue;
-        if (is_readable(capture, i) && !from_dispatcher && !stream->err)
-            identify_job(capture, stream);
+        if (is_readable(capture, i) && !from_dispatcher && !stream->is_stderr)
+            update_job_id(capture, stream);
         if (is_readable(capture, i))
             received = read_stream(capture, stream) || received;
         else
-            flush_partial_line(capture, stream, stream->oldest_delivery);
+            end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
     }
     return received;
 }
@@ -298,7 +313,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     int64_t now_ms = jobq__clock_mono_ms();
     bool received;
 
-    wait_ms = prepare(capture, fds, now_ms, wait_ms);
+    wait_ms = prepare_polls(capture, fds, now_ms, wait_ms);
     if (poll(capture->polls, JOBQ__CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
         return false;
     received = read_streams(capture, /* from_dispatcher */ true);
@@ -311,6 +326,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     return received;
 }
 
+/* Forwards output until until_ms, or until one of `fds` (polls[0] and polls[1]) is readable. */
 void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_ms)
 {
     int64_t now_ms = jobq__clock_mono_ms();
@@ -322,17 +338,18 @@ void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_
     } while (now_ms < until_ms && !capture->polls[0].revents && !capture->polls[1].revents);
 }
 
-/* Does not wait for end of file, because a subprocess could keep a pipe open indefinitely. */
+/* Forwards the remaining output at shutdown. It does not wait for end of file, because a subprocess
+ * could keep a pipe open indefinitely. */
 void jobq__capture_finish(jobq__capture *capture)
 {
-    static const int none[2] = {-1, -1};
+    static const int no_fds[2] = {-1, -1};
     const int64_t end_ms = jobq__clock_mono_ms() + FINISH_TIMEOUT_MS;
     bool received = true;
 
     measure_backlog(capture);
     while (jobq__clock_mono_ms() < end_ms &&
            (received || capture->has_deferred || has_backlog(capture)))
-        received = poll_streams(capture, none, received ? 0 : FINISH_POLL_MS);
+        received = poll_streams(capture, no_fds, received ? 0 : FINISH_POLL_MS);
     for (size_t i = 0; i < capture->count; i++)
         if (capture->streams[i].fd >= 0)
             jobq__stream_end_line(capture, &capture->streams[i]);

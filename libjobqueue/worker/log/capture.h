@@ -29,7 +29,8 @@ void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pi
 enum { JOBQ__CAPTURE_DISPATCHER = -1 /* used as a slot number */ };
 /* In a child: redirects stdout and stderr to the pipes and closes all other capture descriptors. */
 void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes);
-/* The pipes stay open, because they may hold unread data or be in use by subprocesses. */
+/* Notes that a process has exited. Its pipes stay open, because they may hold unread data or be in
+ * use by its subprocesses. */
 void jobq__capture_process_exited(jobq__capture *capture, pid_t pid);
 
 /* Forwards output until one of `fds` is readable or until_ms is reached. Polls at least once. */

@@ -9,13 +9,15 @@
 #include "worker/log/logger.h"
 #include "worker/log/output.h"
 
+/* Values of the option `output`. JOBS logs a line per job, and SUMMARY counts per second. AUTO
+ * switches from the first to the second at high rates. */
 enum { JOBQ__LOG_AUTO, JOBQ__LOG_JOBS, JOBQ__LOG_SUMMARY, JOBQ__LOG_JSON, JOBQ__LOG_QUIET };
 
 /* A finished attempt. `disposition` is what the retry policy decided. `status` is 0 if the store
  * recorded that, and otherwise the error code. */
 typedef struct {
-    const char *verb, *event; /* labels for text and JSON output */
-    const jobq__delivery *delivery;
+    const char *verb, *event;       /* labels for text and JSON output */
+    const jobq__delivery *delivery; /* the job */
     jobq_outcome outcome;
     const jobq__disposition *disposition;
     int64_t duration_ms; /* -1 = never ran */
@@ -38,14 +40,16 @@ extern const jobq__log_formatter jobq__log_formatter_text, jobq__log_formatter_j
 
 struct jobq__logger {
     const jobq_worker *worker;
-    int mode;
+    int mode; /* JOBQ__LOG_* */
     const jobq__log_formatter *formatter;
-    /* The worker's log, stderr, and the children's stdout. Write the last two through err_writer
-     * and children_writer, which point to an earlier output if that is the same file. */
+    /* The destinations of the worker's log, of stderr, and of the children's stdout. */
     jobq__output out, err, children;
+    /* Write through these instead of `err` and `children`. If two destinations are the same file,
+     * as after 2>&1, they share one of the buffers above, so that their lines are not mixed. */
     jobq__output *err_writer, *children_writer;
-    /* In the dispatcher process, `out` and `err` are pipes to the master process (`relayed`). These
-     * are the original outputs, which are used again if the master dies. */
+    /* The process that logs the jobs (the dispatcher) sends its lines to its parent (the master).
+     * While it does, `relayed` is set and `out` and `err` are pipes. The original outputs are saved
+     * here, and are used again if the master dies. */
     jobq__output direct_out, direct_err;
     bool relayed;
     jobq__buf line; /* the message being formatted; empty between messages */
@@ -54,7 +58,8 @@ struct jobq__logger {
     char timestamp[32];
     /* The current one-second window: its start, the jobs that did not fail, and how many of those
      * were summarized instead of logged. */
-    int64_t window_ms, window_jobs, summarized, summarized_released, summarized_suspended;
+    int64_t window_start_ms, window_jobs, summarized_done, summarized_released,
+        summarized_suspended;
     bool busy; /* the previous window had too many jobs to log each one */
 };
 
@@ -62,9 +67,9 @@ struct jobq__logger {
 void jobq__text_timestamp(jobq__logger *logger); /* appends a timestamp */
 /* Appends at most `max` bytes and replaces control characters with spaces. */
 void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max);
-/* Append ": CLASS: MESSAGE", and the location and stack trace as further lines. Missing parts are
- * omitted; `job_error` may be NULL. */
+/* Appends ": CLASS: MESSAGE". Missing parts are omitted, and `job_error` may be NULL. */
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error);
+/* Appends the location and the stack trace, if any, as further lines. */
 void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error);
 enum { JOBQ__LOG_NAME_MAX = 128, JOBQ__LOG_MESSAGE_MAX = 1000 };
 

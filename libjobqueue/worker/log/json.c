@@ -10,14 +10,16 @@
 #include "util/str.h"
 #include "worker/log/formatter.h"
 
-enum { TEXT_MAX = 32 * 1024 /* per object, before escaping (up to 6 times more) */ };
+/* The most bytes of a child's output in one object. Escaping can make them 6 times as many. */
+enum { OUTPUT_TEXT_MAX = 32 * 1024 };
 
-/* The master splits lines longer than 64 KiB, so the texts of an error are truncated to this many
- * bytes each, after escaping. */
+/* Log lines above 64 KiB are split on their way out (lines.h), which would break the JSON. Each
+ * text of an error is therefore truncated to this many bytes, after escaping. */
 enum { ERROR_TEXT_MAX = 24 * 1024 };
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
+/* Appends a string field, or nothing if `p` is NULL. */
 static void add_field(jobq__buf *buf, const char *key, const char *p, size_t n)
 {
     if (!p)
@@ -103,6 +105,7 @@ static void add_seconds(jobq__buf *buf, const char *key, int64_t ms)
     jobq__buf_addf(buf, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
+/* Formats a finished attempt. Its disposition is what happens to the job next, such as a retry. */
 static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
     const jobq__disposition *disposition = attempt->disposition;
@@ -160,26 +163,29 @@ const jobq__log_formatter jobq__log_formatter_json = {
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 
+/* Logs one line that a child process has printed, as one "output" object or several if it is long.
+ * `job_id` is empty if the job is unknown. */
 void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, const char *p,
                        size_t n)
 {
     do {
-        const size_t cut = jobq__utf8_truncate(p, n, TEXT_MAX);
+        const size_t length = jobq__utf8_truncate(p, n, OUTPUT_TEXT_MAX);
 
         begin_object(logger, &logger->line, "output");
         jobq__buf_addf(&logger->line, ",\"child\":%lld", (long long)child);
         add_field_text(&logger->line, "id", *job_id ? job_id : NULL);
-        add_field(&logger->line, "text", p, cut);
+        add_field(&logger->line, "text", p, length);
         end_object(logger);
         jobq__buf_addc(&logger->line, '\n');
         if (!logger->line.failed)
             jobq__output_forward(&logger->out, logger->line.p, logger->line.n);
         jobq__buf_reset(&logger->line);
-        p += cut;
-        n -= cut;
+        p += length;
+        n -= length;
     } while (n > 0);
 }
 
+/* Formats the notice that lines were dropped because the log's reader was too slow. */
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped)
 {
     begin_object(logger, line, "dropped");

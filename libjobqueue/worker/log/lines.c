@@ -40,36 +40,39 @@ void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *user_d
     jobq__buf_reset(&lines->partial);
 }
 
-/* Extends the partial line. Returns the number of bytes consumed. */
+/* Adds bytes to the buffered partial line, and emits it at a newline or when it would exceed
+ * JOBQ__LINE_MAX. Returns the number of bytes consumed. */
 static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
                             void *user_data)
 {
-    const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
-    const char *end = memchr(p, '\n', n > remaining ? remaining + 1 : n);
-    const size_t fitting = n > remaining ? remaining : n;
-    const size_t step = end ? (size_t)(end - p) : fitting;
+    const size_t room = JOBQ__LINE_MAX - lines->partial.n;
+    /* The search covers one more byte, because the newline does not count towards the limit. */
+    const char *newline = memchr(p, '\n', n > room ? room + 1 : n);
+    const size_t fitting = n > room ? room : n;
+    const size_t length = newline ? (size_t)(newline - p) : fitting;
 
-    buffer_partial(lines, p, step, emit, user_data);
-    if (end || n > remaining)
+    buffer_partial(lines, p, length, emit, user_data);
+    if (newline || n > room)
         jobq__lines_end(lines, emit, user_data);
-    return end ? step + 1 : step;
+    return newline ? length + 1 : length;
 }
 
 void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
                      void *user_data)
 {
     while (n > 0) {
-        const char *last = lines->partial.n ? NULL : jobq__memrchr(p, '\n', n);
-        size_t step;
+        /* If nothing is buffered, all complete lines can be emitted at once, without copying. */
+        const char *last_newline = lines->partial.n ? NULL : jobq__memrchr(p, '\n', n);
+        size_t length;
 
-        if (last) {
-            step = (size_t)(last - p) + 1;
-            emit(user_data, p, step);
+        if (last_newline) {
+            length = (size_t)(last_newline - p) + 1;
+            emit(user_data, p, length);
         } else {
-            step = continue_line(lines, p, n, emit, user_data);
+            length = continue_line(lines, p, n, emit, user_data);
         }
-        p += step;
-        n -= step;
+        p += length;
+        n -= length;
     }
 }
 

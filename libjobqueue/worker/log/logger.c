@@ -3,8 +3,9 @@
  * The worker's log: a line per job, a summary per second at high rates, or JSON (see
  * doc/operations/logging.md). output.c does the buffering and writing.
  *
- * In a pool, the dispatcher process logs the jobs and relays its lines through pipes to the master
- * process, which writes them to the destination.
+ * In a worker with child processes, the dispatcher (the process that fetches and acknowledges jobs)
+ * logs them. It relays its lines through pipes to its parent, the master, which writes them to the
+ * destination. A `delivery` describes one reserved job.
  */
 #include "worker/log/logger.h"
 
@@ -25,8 +26,12 @@ enum { BUSY_LINES = 100 /* per second, before summarizing */, WINDOW_MS = 1000 }
 
 /* ---- destinations ---------------------------------------------------------------------------- */
 
-static const char *const modes[] = {"auto", "jobs", "summary", "json", "quiet"};
+static const char *const modes[] = {
+    [JOBQ__LOG_AUTO] = "auto", [JOBQ__LOG_JOBS] = "jobs",   [JOBQ__LOG_SUMMARY] = "summary",
+    [JOBQ__LOG_JSON] = "json", [JOBQ__LOG_QUIET] = "quiet",
+};
 
+/* Returns the JOBQ__LOG_* mode with this name, or -1. */
 static int find_mode(const char *output)
 {
     for (int i = 0; output && i < (int)JOBQ_ARRAY_LENGTH(modes); i++)
@@ -35,16 +40,19 @@ static int find_mode(const char *output)
     return -1;
 }
 
+/* Logs to a descriptor or callback that the application has set through the API. */
 static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
     logger->mode = JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_CALLBACK)
-        jobq__output_init_line(&logger->out, sink->line, sink->user_data);
+        jobq__output_init_callback(&logger->out, sink->line, sink->user_data);
     else
         jobq__output_init(&logger->out, sink->fd);
 }
 
-static int open_out(jobq__logger *logger)
+/* Sets the mode and logger->out. The option `output` is either the name of a mode, which logs to
+ * stdout, or the path of a log file. The supervisor of several pools has no worker. */
+static int open_destination(jobq__logger *logger)
 {
     const char *output = logger->worker ? logger->worker->run_conf->s.output : "quiet";
 
@@ -60,20 +68,23 @@ static int open_out(jobq__logger *logger)
     return jobq__output_open(&logger->out, output);
 }
 
-static bool is_same_file(const jobq__output *a, const jobq__output *b)
+/* Whether both outputs are descriptors of the same file. A log file that was opened by its path
+ * does not count, because rotation can replace it. */
+static bool can_share_writer(const jobq__output *a, const jobq__output *b)
 {
     return a->identity.inode && a->identity.inode == b->identity.inode &&
-           a->identity.device == b->identity.device && !a->path && !b->path && !a->line && !b->line;
+           a->identity.device == b->identity.device && !a->path && !b->path && !a->callback &&
+           !b->callback;
 }
 
 /* Outputs to the same file share a writer, so that long lines are not interleaved. */
-static void join_outputs(jobq__logger *logger)
+static void assign_writers(jobq__logger *logger)
 {
     logger->children_writer =
-        is_same_file(&logger->children, &logger->out) ? &logger->out : &logger->children;
-    if (is_same_file(&logger->err, &logger->out))
+        can_share_writer(&logger->children, &logger->out) ? &logger->out : &logger->children;
+    if (can_share_writer(&logger->err, &logger->out))
         logger->err_writer = &logger->out;
-    else if (is_same_file(&logger->err, &logger->children))
+    else if (can_share_writer(&logger->err, &logger->children))
         logger->err_writer = logger->children_writer;
     else
         logger->err_writer = &logger->err;
@@ -94,7 +105,7 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
     logger->worker = worker;
     jobq__output_init(&logger->err, STDERR_FILENO);
     jobq__output_init(&logger->children, STDOUT_FILENO);
-    rc = open_out(logger);
+    rc = open_destination(logger);
     if (rc < 0) {
         jobq__free(logger);
         return rc;
@@ -105,7 +116,7 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
         logger->out.format_dropped = jobq__json_dropped;
         logger->out.format_user_data = logger;
     }
-    join_outputs(logger);
+    assign_writers(logger);
     *out = logger;
     return 0;
 }
@@ -124,7 +135,8 @@ void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms)
 
 /* ---- relaying through the master ------------------------------------------------------------- */
 
-static void relay_one(jobq__output *out, jobq__output *direct, int fd)
+/* Saves `out` in `direct`, and makes it write to the pipe `fd` instead. */
+static void redirect_to_pipe(jobq__output *out, jobq__output *direct, int fd)
 {
     *direct = *out;
     jobq__output_init(out, fd);
@@ -136,18 +148,19 @@ void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_END
 {
     /* A log callback is application code, which only the master may run. The dispatcher uses stdout
      * instead if it has no pipes or the master dies. */
-    if (logger && logger->out.line)
+    if (logger && logger->out.callback)
         jobq__output_init(&logger->out, STDOUT_FILENO);
     if (!logger || log_pipes[JOBQ__STDOUT_WRITE] < 0)
         return;
-    relay_one(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_WRITE]);
-    relay_one(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_WRITE]);
+    redirect_to_pipe(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_WRITE]);
+    redirect_to_pipe(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_WRITE]);
     logger->err_writer = &logger->err;
     logger->relayed = true;
 }
 
-/* Recovers the output that the master left unread in the pipe, ahead of the buffered output. */
-static void unrelay_one(jobq__output *out, const jobq__output *direct, int fd)
+/* Reverses redirect_to_pipe after the master has died. So that no lines are lost, it takes over
+ * what the master left unread in the pipe `fd`, and then what had not been sent yet. */
+static void restore_direct_output(jobq__output *out, const jobq__output *direct, int fd)
 {
     jobq__output relayed = *out;
     char bytes[4096];
@@ -167,16 +180,16 @@ void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_E
     if (!logger || !logger->relayed)
         return;
     logger->relayed = false;
-    unrelay_one(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_READ]);
-    unrelay_one(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_READ]);
-    join_outputs(logger);
+    restore_direct_output(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_READ]);
+    restore_direct_output(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_READ]);
+    assign_writers(logger);
 }
 
 /* ---- lines about jobs ------------------------------------------------------------------------ */
 
 typedef struct {
     const char *verb, *event; /* labels for text and JSON output */
-    bool failure;             /* never summarized */
+    bool is_problem;          /* always gets its own line, and never goes into a summary */
 } label;
 
 static const label outcomes[JOBQ_OUTCOMES] = {
@@ -191,12 +204,13 @@ static const label outcomes[JOBQ_OUTCOMES] = {
 
 static const label failed = {"Failed", "failed", true}; /* all other outcomes */
 static const label cancelled = {"Cancelled", "cancelled", true};
+/* The job has failed or was cancelled, and its next run rolls back its completed steps. */
 static const label undoing = {"Undoing", "undoing", true};
 static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
 static const label result_lost = {"Result lost", "result_lost", true};
 
-/* `status` is 0 if the store recorded the outcome, and otherwise the error code. `disposition` is
- * what the retry policy decided. */
+/* Chooses the label of a finished attempt. `status` is 0 if the store recorded the outcome, and
+ * otherwise the error code. `disposition` is what the retry policy decided. */
 static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
     if (status == JOBQ_ELEASE)
@@ -243,7 +257,7 @@ void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *deliver
 /* Counts the job, and returns true if it goes into the summary instead of its own line. */
 static bool add_to_summary(jobq__logger *logger, const label *kind)
 {
-    if (kind->failure)
+    if (kind->is_problem)
         return false;
     logger->window_jobs++;
     if (logger->mode == JOBQ__LOG_SUMMARY ||
@@ -253,7 +267,7 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
         else if (kind == &outcomes[JOBQ_OUTCOME_SUSPENDED])
             logger->summarized_suspended++;
         else
-            logger->summarized++;
+            logger->summarized_done++;
         return true;
     }
     return false;
@@ -264,29 +278,31 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                         const jobq__job_error *job_error, int status)
 {
     const label *kind = label_of(outcome, disposition, status);
-    jobq__log_attempt end = {.verb = kind->verb,
-                             .event = kind->event,
-                             .delivery = delivery,
-                             .outcome = outcome,
-                             .disposition = disposition,
-                             .duration_ms = duration_ms,
-                             .job_error = job_error,
-                             .status = status};
+    jobq__log_attempt attempt = {.verb = kind->verb,
+                                 .event = kind->event,
+                                 .delivery = delivery,
+                                 .outcome = outcome,
+                                 .disposition = disposition,
+                                 .duration_ms = duration_ms,
+                                 .job_error = job_error,
+                                 .status = status};
 
     if (!is_enabled(logger) || add_to_summary(logger, kind))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
-    end.with_trace = job_error && kind->failure && outcome != JOBQ_OUTCOME_STOPPED &&
-                     !jobq__output_is_congested(&logger->out);
-    logger->formatter->ended(logger, &end);
+    attempt.with_trace = job_error && kind->is_problem && outcome != JOBQ_OUTCOME_STOPPED &&
+                         !jobq__output_is_congested(&logger->out);
+    logger->formatter->ended(logger, &attempt);
     write_line(logger, &logger->out);
 }
 
-/* Each outcome has its own summary, so that a release loop does not look like progress. */
+/* Logs a line such as "Processed: 950 more jobs in 1.0 s". It says "more" if some jobs of that
+ * second had their own lines. Each outcome has its own summary, so that a job that keeps releasing
+ * itself does not look like progress. */
 static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int64_t span_ms)
 {
     const int64_t total =
-        logger->summarized + logger->summarized_released + logger->summarized_suspended;
+        logger->summarized_done + logger->summarized_released + logger->summarized_suspended;
 
     if (n == 0)
         return;
@@ -297,26 +313,27 @@ static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int6
     write_line(logger, &logger->out);
 }
 
+/* Logs the summaries of the current one-second window, and starts the next window. */
 static void end_window(jobq__logger *logger, int64_t mono_ms)
 {
-    const int64_t span_ms = mono_ms - logger->window_ms;
+    const int64_t span_ms = mono_ms - logger->window_start_ms;
 
-    log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized, span_ms);
+    log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized_done, span_ms);
     log_summary(logger, &outcomes[JOBQ_OUTCOME_RELEASED], logger->summarized_released, span_ms);
     log_summary(logger, &outcomes[JOBQ_OUTCOME_SUSPENDED], logger->summarized_suspended, span_ms);
     logger->busy = logger->window_jobs > BUSY_LINES;
-    logger->summarized = logger->summarized_released = logger->summarized_suspended = 0;
+    logger->summarized_done = logger->summarized_released = logger->summarized_suspended = 0;
     logger->window_jobs = 0;
-    logger->window_ms = mono_ms;
+    logger->window_start_ms = mono_ms;
 }
 
 void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms)
 {
     if (!logger)
         return;
-    if (logger->window_ms == 0)
-        logger->window_ms = mono_ms;
-    if (mono_ms - logger->window_ms >= WINDOW_MS)
+    if (logger->window_start_ms == 0)
+        logger->window_start_ms = mono_ms;
+    if (mono_ms - logger->window_start_ms >= WINDOW_MS)
         end_window(logger, mono_ms);
     jobq__logger_flush(logger, mono_ms);
 }
@@ -340,17 +357,21 @@ static void log_unknown_queue(void *user_data, const char *message)
     jobq__logger_note(user_data, "%s", message);
 }
 
+/* Logs a note for each of the worker's queues that the store does not know, as it may be a typo. */
 void jobq__logger_check_queues(jobq__logger *logger)
 {
     if (!is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
         return;
-    /* The store was unreachable when the worker was created. Do not wait for it again. */
+    /* The restart mark is read from the store when the worker is created. If it is unknown, the
+     * store was unreachable, so do not wait for it again. */
     if (logger->worker->restart_mark.generation == JOBQ__RESTART_MARK_UNKNOWN)
         return;
     jobq__queue_warn_unknown(logger->worker->queue, (const char *const *)logger->worker->queues,
                              logger->worker->queue_count, log_unknown_queue, logger);
 }
 
+/* If the worker serves the default queue because it was given none, points out the first handler
+ * whose jobs go to another queue. */
 static void note_unserved_queue(jobq__logger *logger)
 {
     const jobq_worker *worker = logger->worker;

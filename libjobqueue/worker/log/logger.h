@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's log. Writing a message never blocks. Every function accepts a NULL logger.
+ * The worker's log. Writing a message never blocks. The functions that log accept a NULL logger.
+ *
+ * The dispatcher is the process that fetches jobs and logs their results. The master is its parent,
+ * and writes the output of all processes. A `delivery` describes one reserved job.
  */
 #ifndef JOBQ_WORKER_LOG_LOGGER_H
 #define JOBQ_WORKER_LOG_LOGGER_H
@@ -17,13 +20,15 @@ enum {
     JOBQ__STDERR_WRITE,
     JOBQ__PIPE_ENDS
 };
+
 /* Without a worker, the logger writes only errors, warnings and notes. */
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out);
 /* Declares that other workers write to the same outputs. The logger must not be NULL. */
 void jobq__logger_share(jobq__logger *logger);
 void jobq__logger_free(jobq__logger *logger);
-void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms); /* summary lines, buffered output */
-void jobq__logger_starting(jobq__logger *logger);              /* "Worker ID watching ..." */
+/* Call this regularly. It logs the summary of each second and writes the buffered lines. */
+void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms);
+void jobq__logger_starting(jobq__logger *logger); /* "Worker ID watching ..." */
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
 /* Warns about queues from the command line that the store does not list. Connects to the store. */
 void jobq__logger_check_queues(jobq__logger *logger);
@@ -37,6 +42,7 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
  * master died. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
 void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
+/* Logs that a queue was paused or resumed. */
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue);
 /* stderr: "error: ..." */
 void jobq__logger_error(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
@@ -47,8 +53,9 @@ void jobq__logger_exception(jobq__logger *logger, const jobq__job_error *job_err
 void jobq__logger_warning(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* stderr: "note: ..." */
 void jobq__logger_note(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* Writes to the log itself, not to stderr. */
 void jobq__logger_info(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Acknowledges the first stop signal, unless no job is running. */
+/* Logs "Waiting for N running jobs" after the first stop signal, unless `running` is 0. */
 void jobq__logger_draining(jobq__logger *logger, uint32_t running);
 void jobq__logger_stopping(jobq__logger *logger, const char *reason, int64_t jobs_run, int code);
 

@@ -3,8 +3,8 @@
  * A non-blocking line writer. O_NONBLOCK cannot be set, because the open file description is shared
  * with other processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
  *
- * Lines that do not fit into the buffer are dropped. Once there is space again, a "drop report"
- * line states their number.
+ * Lines that do not fit into the buffer are dropped. Once there is space again, a line such as
+ * "12 lines dropped" is added. The "reader" is the program at the other end of the descriptor.
  */
 #include "worker/log/output.h"
 
@@ -24,9 +24,10 @@
 #include "util/str.h"
 
 enum {
-    PENDING_MAX = 256 * 1024,
-    FORWARD_MAX = PENDING_MAX / 2, /* leaves space for the worker's own lines */
-    MAX_STALL_MS = 1000,           /* how long a reader that makes no progress may block children */
+    PENDING_MAX = 256 * 1024, /* the size limit of the buffer */
+    /* The limit for lines from other processes, which leaves space for the worker's own. */
+    FORWARD_MAX = PENDING_MAX / 2,
+    MAX_STALL_MS = 1000, /* how long a reader that makes no progress may block children */
     ROTATION_CHECK_MS = 1000,
     CLOSE_WAIT_MS = 200
 };
@@ -50,10 +51,10 @@ void jobq__output_init(jobq__output *out, int fd)
     identify_file(out);
 }
 
-void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data)
+void jobq__output_init_callback(jobq__output *out, jobq_line_function callback, void *user_data)
 {
     jobq__output_init(out, -1);
-    out->line = line;
+    out->callback = callback;
     out->user_data = user_data;
 }
 
@@ -74,7 +75,7 @@ int jobq__output_open(jobq__output *out, const char *path)
 }
 
 /* Reopens the path after log rotation has renamed or removed the file. */
-static void reopen(jobq__output *out, int64_t mono_ms)
+static void reopen_if_rotated(jobq__output *out, int64_t mono_ms)
 {
     struct stat st;
     int fd;
@@ -94,23 +95,23 @@ static void reopen(jobq__output *out, int64_t mono_ms)
 }
 
 /* write() that consumes the SIGPIPE it raises. A SIGPIPE that was already pending is preserved. */
-static ssize_t write_quietly(int fd, const char *p, size_t n)
+static ssize_t write_without_sigpipe(int fd, const char *p, size_t n)
 {
     sigset_t pipe_set, before, pending;
     ssize_t written;
-    int saved;
+    int saved_errno;
 
     sigemptyset(&pipe_set);
     sigaddset(&pipe_set, SIGPIPE);
     sigpending(&pending);
     pthread_sigmask(SIG_BLOCK, &pipe_set, &before);
     written = write(fd, p, n);
-    saved = errno;
-    if (written < 0 && saved == EPIPE && !sigismember(&pending, SIGPIPE))
+    saved_errno = errno;
+    if (written < 0 && saved_errno == EPIPE && !sigismember(&pending, SIGPIPE))
         while (jobq__os_signal_wait(&pipe_set, 0) < 0 && errno == EINTR)
             ;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    errno = saved;
+    errno = saved_errno;
     return written;
 }
 
@@ -144,7 +145,8 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-static void record_write(jobq__output *out, size_t n)
+/* Takes the n bytes that have just been written off the buffer. */
+static void consume_written(jobq__output *out, size_t n)
 {
     out->written += n;
     out->last_progress_ms = jobq__clock_mono_ms();
@@ -164,7 +166,8 @@ static void compact_buffer(jobq__output *out)
     out->written = 0;
 }
 
-/* Lines that are logged during the callback wait for the next flush. */
+/* Passes each buffered line to the application's callback. Lines that are logged during the
+ * callback wait for the next flush. */
 static void flush_to_callback(jobq__output *out)
 {
     jobq__buf lines = out->pending;
@@ -177,13 +180,14 @@ static void flush_to_callback(jobq__output *out)
 
         if (!end)
             break;
-        out->line(out->user_data, p, (size_t)(end - p));
+        out->callback(out->user_data, p, (size_t)(end - p));
         left -= (size_t)(end + 1 - p);
         p = end + 1;
     }
     jobq__buf_free(&lines);
 }
 
+/* Writes until the buffer is empty, a write fails, or the descriptor stays full for wait_ms. */
 static void write_while_ready(jobq__output *out, int wait_ms)
 {
     struct pollfd p = {.fd = out->fd, .events = POLLOUT};
@@ -193,17 +197,18 @@ static void write_while_ready(jobq__output *out, int wait_ms)
 
         if (poll(&p, 1, wait_ms) <= 0 || !(p.revents & (POLLOUT | POLLERR | POLLHUP | POLLNVAL)))
             return;
-        n = write_quietly(out->fd, out->pending.p + out->written, next_write_size(out));
+        n = write_without_sigpipe(out->fd, out->pending.p + out->written, next_write_size(out));
         if (n < 0 && (errno == EINTR || errno == EAGAIN))
             return;
         out->is_broken = n <= 0; /* the next flush tries again */
         if (out->is_broken)
             return;
-        record_write(out, (size_t)n);
+        consume_written(out, (size_t)n);
     }
 }
 
-/* Returns false if another process holds the lock. A file that cannot be locked counts as free. */
+/* Takes (F_WRLCK) or releases (F_UNLCK) the file lock. Returns false if another process holds the
+ * lock. A file that cannot be locked counts as free. */
 static bool set_lock(const jobq__output *out, short type)
 {
     struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
@@ -211,19 +216,23 @@ static bool set_lock(const jobq__output *out, short type)
     return fcntl(out->fd, F_SETLK, &lock) == 0 || (errno != EAGAIN && errno != EACCES);
 }
 
-/* A long line takes several writes to a pipe. Workers that share the pipe hold a lock on it until
- * the end of the line, so that no other line lands in the middle. */
+/* Writes as much of the buffer as the reader accepts. A long line takes several writes to a pipe.
+ * Workers that share the pipe hold a lock on it until the end of the line, so that no other line
+ * lands in the middle. */
 static void write_pending(jobq__output *out, int wait_ms)
 {
-    const bool locks = out->shared && !out->is_file;
+    const bool needs_lock = out->shared && !out->is_file;
 
-    for (int waited_ms = 0; locks && !set_lock(out, F_WRLCK); waited_ms++) {
+    for (int waited_ms = 0; needs_lock && !set_lock(out, F_WRLCK); waited_ms++) {
         if (waited_ms > wait_ms)
             return;
-        poll(NULL, 0, 1); /* also keeps a caller that polls the descriptor from spinning */
+        /* Sleeps for 1 ms, even if wait_ms is 0. The descriptor may well be writable, so a caller
+         * that polls it would otherwise spin. */
+        poll(NULL, 0, 1);
     }
     write_while_ready(out, wait_ms);
-    if (locks && (!out->is_midline || !jobq__output_is_pending(out)))
+    /* In the middle of a line, the lock is kept until a later call has written the rest. */
+    if (needs_lock && (!out->is_midline || !jobq__output_is_pending(out)))
         set_lock(out, F_UNLCK);
 }
 
@@ -240,8 +249,9 @@ static void report_drops(jobq__output *out)
         out->dropped = 0;
 }
 
-/* Returns false if memory runs out. */
-static bool reserve_space(jobq__output *out, size_t n)
+/* Makes room for n more bytes, after adding the notice about dropped lines if one is due. Returns
+ * false if memory runs out. */
+static bool prepare_append(jobq__output *out, size_t n)
 {
     if (pending_bytes(out) == 0)
         out->last_progress_ms = jobq__clock_mono_ms();
@@ -255,9 +265,9 @@ static bool reserve_space(jobq__output *out, size_t n)
 
 void jobq__output_line(jobq__output *out, const char *text, size_t n)
 {
-    if (pending_bytes(out) + n + 1 > PENDING_MAX && !out->line)
+    if (pending_bytes(out) + n + 1 > PENDING_MAX && !out->callback)
         write_pending(out, /* wait_ms */ 0);
-    if (pending_bytes(out) + n + 1 > PENDING_MAX || !reserve_space(out, n + 1)) {
+    if (pending_bytes(out) + n + 1 > PENDING_MAX || !prepare_append(out, n + 1)) {
         out->dropped++;
         return;
     }
@@ -265,15 +275,18 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
     jobq__buf_addc(&out->pending, '\n');
 }
 
+/* Appends complete lines that another process has printed. */
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
 {
-    if (pending_bytes(out) > FORWARD_MAX || !reserve_space(out, n)) {
+    if (pending_bytes(out) > FORWARD_MAX || !prepare_append(out, n)) {
         out->dropped += count_lines(lines, n);
         return;
     }
     jobq__buf_add(&out->pending, lines, n);
 }
 
+/* Returns how long the caller should hold back further lines to let the reader catch up. Returns 0
+ * if there is space, and also if the reader is gone or has stalled: lines are then dropped. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
     const int64_t wait_ms = out->last_progress_ms + MAX_STALL_MS - mono_ms;
@@ -286,9 +299,10 @@ bool jobq__output_is_pending(const jobq__output *out)
     return pending_bytes(out) > 0 && !out->is_broken;
 }
 
+/* Tries to write first, so that a burst of lines is not mistaken for a slow reader. */
 bool jobq__output_is_congested(jobq__output *out)
 {
-    if (pending_bytes(out) > FORWARD_MAX && !out->line)
+    if (pending_bytes(out) > FORWARD_MAX && !out->callback)
         write_pending(out, /* wait_ms */ 0);
     return pending_bytes(out) > FORWARD_MAX;
 }
@@ -297,17 +311,17 @@ void jobq__output_flush(jobq__output *out, int64_t mono_ms)
 {
     if (pending_bytes(out) == 0)
         return;
-    if (out->line) {
+    if (out->callback) {
         flush_to_callback(out);
         return;
     }
-    reopen(out, mono_ms);
+    reopen_if_rotated(out, mono_ms);
     write_pending(out, /* wait_ms */ 0);
 }
 
 void jobq__output_close(jobq__output *out)
 {
-    if (out->line)
+    if (out->callback)
         flush_to_callback(out);
     else
         write_pending(out, CLOSE_WAIT_MS);

@@ -17,36 +17,38 @@ typedef struct jobq__output {
     int64_t last_progress_ms; /* time of the last write, or when the buffer became non-empty */
     /* The log file, which is reopened after rotation. NULL for a borrowed descriptor. */
     const char *path;
-    jobq__fd_identity identity;
+    jobq__fd_identity identity; /* the device and inode of `fd` */
     int fd;
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
     bool shared;  /* other workers write to the same file */
     /* If set, this callback receives the lines instead of `fd`. */
-    jobq_line_function line;
+    jobq_line_function callback;
     void *user_data;
     int64_t dropped;    /* dropped lines not yet reported */
     bool is_midline;    /* the last write did not end with a newline */
     bool is_broken;     /* the last write failed, for example on a broken pipe or a full disk */
     int64_t checked_ms; /* last check for log rotation */
-    /* Formats the drop report, including its newline. NULL selects "N lines dropped". */
+    /* Formats the notice about dropped lines, with its newline. NULL selects "N lines dropped". */
     void (*format_dropped)(void *user_data, jobq__buf *line, int64_t dropped);
     void *format_user_data;
 } jobq__output;
 
 void jobq__output_init(jobq__output *out, int fd);
-void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data);
+void jobq__output_init_callback(jobq__output *out, jobq_line_function callback, void *user_data);
 int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed */
 /* Appends one line and adds the newline. */
 void jobq__output_line(jobq__output *out, const char *text, size_t n);
-/* Appends complete lines from another process. They are dropped if the buffer is congested, so
+/* Appends complete lines from another process. They are dropped if the buffer is over half full, so
  * check jobq__output_wait_ms first. */
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
 /* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
  * or the reader has read nothing for too long. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
-/* Whether it is worth waiting for the descriptor to become writable. */
+/* Whether there are bytes to write and the last write did not fail, so that it is worth waiting for
+ * the descriptor to become writable. */
 bool jobq__output_is_pending(const jobq__output *out);
-/* Returns true if more than half of the buffer is in use and the reader accepts no more now. */
+/* Returns whether more than half of the buffer is in use. If so, it first tries to make room by
+ * writing, without blocking. */
 bool jobq__output_is_congested(jobq__output *out);
 /* Writes as much as possible without blocking. */
 void jobq__output_flush(jobq__output *out, int64_t mono_ms);

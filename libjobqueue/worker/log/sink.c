@@ -13,6 +13,8 @@
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 
+/* Fails in a process that is running jobs: a child, or an "inline" worker, which has no
+ * children. */
 static int check_not_running(const jobq_worker *worker)
 {
     const bool runs_handlers = worker->role == JOBQ_ROLE_CHILD || worker->inline_state != NULL;
@@ -33,11 +35,13 @@ void jobq__sink_clear(jobq_worker *worker)
         old.destroy(old.user_data);
 }
 
+/* An `output` option that is given for one run, as on the command line, overrides the sink. */
 bool jobq__sink_is_active(const jobq_worker *worker)
 {
     return worker->sink.kind != JOBQ__SINK_NONE && !worker->sink_overridden;
 }
 
+/* A negative `fd` removes the sink. */
 int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
 {
     const int flags = fd < 0 ? -1 : fcntl(fd, F_GETFL);
@@ -60,6 +64,7 @@ int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
     return 0;
 }
 
+/* Takes ownership of user_data even if it fails. */
 int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, void *user_data,
                                 void (*destroy)(void *user_data))
 {

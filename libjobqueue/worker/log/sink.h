@@ -8,6 +8,7 @@
 
 #include <jobqueue/sys/worker.h>
 
+/* Removes the sink, and closes its descriptor or destroys its callback's data. */
 void jobq__sink_clear(jobq_worker *worker);
 /* Whether a sink is set and this run was not given an `output` option, which takes precedence. */
 bool jobq__sink_is_active(const jobq_worker *worker);

@@ -2,6 +2,9 @@
  *
  * Opens and closes the pipes through which the master (the supervising process) captures the stdout
  * and stderr of the processes that it forks. capture.c reads them.
+ *
+ * A stream is the read end of one pipe. `slot` identifies its writer: the index of a child, or
+ * JOBQ__CAPTURE_DISPATCHER for the process that fetches jobs and logs their results.
  */
 #include "worker/log/streams.h"
 
@@ -14,8 +17,8 @@
 #include "util/error.h"
 
 enum {
-    CHUNK_JSON = 4 * 1024, /* smaller, because JSON adds about 150 bytes per line */
-    ORPHANED_PIPES = 64    /* pipes that subprocesses of dead children keep open */
+    CHUNK_JSON = 4 * 1024, /* bytes per read; small, because JSON adds about 150 to each line */
+    ORPHANED_PIPES = 64    /* extra entries for pipes that outlive a child in its subprocesses */
 };
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
@@ -112,7 +115,8 @@ void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes)
     capture->warned = true;
 }
 
-/* Returns a free entry, evicting the oldest pipe of a dead process if necessary. */
+/* Returns a free entry, closing the oldest pipe of a dead process if necessary. Returns NULL if all
+ * entries belong to live processes. */
 static jobq__stream *allocate_stream(jobq__capture *capture)
 {
     jobq__stream *oldest = NULL;
@@ -122,7 +126,7 @@ static jobq__stream *allocate_stream(jobq__capture *capture)
 
         if (stream->fd < 0)
             return stream;
-        if (stream->exited && (!oldest || stream->age < oldest->age))
+        if (stream->exited && (!oldest || stream->sequence < oldest->sequence))
             oldest = stream;
     }
     if (oldest) {
@@ -132,7 +136,7 @@ static jobq__stream *allocate_stream(jobq__capture *capture)
     return oldest;
 }
 
-static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slot, bool err)
+static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slot, bool is_stderr)
 {
     jobq__stream *stream = allocate_stream(capture);
 
@@ -140,10 +144,14 @@ static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slo
         close(fd);
         return;
     }
-    *stream =
-        (jobq__stream){.fd = fd, .pid = pid, .slot = slot, .err = err, .age = capture->next_age++};
+    *stream = (jobq__stream){.fd = fd,
+                             .pid = pid,
+                             .slot = slot,
+                             .is_stderr = is_stderr,
+                             .sequence = capture->next_sequence++};
 }
 
+/* Runs in the master after the fork. `pid` is negative if the fork failed. */
 void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
                             int64_t slot)
 {
@@ -153,10 +161,11 @@ void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pi
     }
     close(pipes->ends[JOBQ__STDOUT_WRITE]);
     close(pipes->ends[JOBQ__STDERR_WRITE]);
-    register_pipe(capture, pipes->ends[JOBQ__STDOUT_READ], pid, slot, /* err */ false);
-    register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, /* err */ true);
+    register_pipe(capture, pipes->ends[JOBQ__STDOUT_READ], pid, slot, /* is_stderr */ false);
+    register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, /* is_stderr */ true);
 }
 
+/* Runs in the new child: its stdout and stderr become the pipes. */
 void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes)
 {
     jobq__streams_close_all(capture);

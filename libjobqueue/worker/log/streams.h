@@ -3,6 +3,10 @@
  * The table of pipes through which the master process captures the output of its children and of
  * the dispatcher (which logs the job results). streams.c opens and closes them, and capture.c reads
  * them.
+ *
+ * A job's output should precede the log line about its result. The dispatcher's output is therefore
+ * "deferred" until the bytes that were then in the children's pipes (their "backlog") are
+ * forwarded.
  */
 #ifndef JOBQ_WORKER_LOG_STREAMS_H
 #define JOBQ_WORKER_LOG_STREAMS_H
@@ -19,18 +23,21 @@ enum {
     JOBQ__OUTPUTS = 3        /* the log, stderr, and the stdout of the children */
 };
 
+/* The read end of one pipe. */
 typedef struct {
     int fd; /* -1 = unused entry */
     pid_t pid;
-    int64_t slot;                   /* a child's index, or JOBQ__CAPTURE_DISPATCHER */
-    bool err;                       /* the pipe is stderr, not stdout */
-    bool exited;                    /* the process has exited */
-    uint64_t age;                   /* creation order */
-    uint64_t oldest_delivery;       /* identifies the oldest running job before the main poll */
-    uint64_t oldest_at_child_poll;  /* the same, before poll_children() */
-    uint64_t partial_line_delivery; /* the last job that may have written the partial line */
-    size_t backlog;                 /* bytes to forward before the dispatcher's deferred output */
-    char job_id[JOBQ_ID_SIZE];      /* of the job that wrote the latest data, or "" */
+    int64_t slot;      /* a child's index, or JOBQ__CAPTURE_DISPATCHER */
+    bool is_stderr;    /* otherwise stdout */
+    bool exited;       /* the process has exited */
+    uint64_t sequence; /* creation order */
+    /* The serial number of the child's oldest running job (0 = none) at three moments. Comparing
+     * them shows whether the job that printed a line without a newline has ended. */
+    uint64_t oldest_job_at_poll;       /* just before `polls` was polled */
+    uint64_t oldest_job_at_child_poll; /* just before `child_polls` was polled */
+    uint64_t partial_line_job;         /* when data was last read */
+    size_t backlog;            /* bytes to forward before the dispatcher's deferred output */
+    char job_id[JOBQ_ID_SIZE]; /* of the job that wrote the latest data, or "" */
     jobq__lines lines;
     jobq__buf deferred; /* dispatcher output waiting for the children's backlog */
 } jobq__stream;
@@ -40,9 +47,9 @@ struct jobq__capture {
     jobq__logger *logger;
     jobq__stream *streams;
     struct pollfd *polls;       /* the caller's two descriptors, the streams, the outputs */
-    struct pollfd *child_polls; /* one per stream */
-    size_t count;
-    uint64_t next_age;
+    struct pollfd *child_polls; /* one per stream, to check only the children's pipes */
+    size_t count;               /* of `streams`, including unused entries */
+    uint64_t next_sequence;
     bool has_deferred; /* some dispatcher output is deferred */
     bool warned;       /* a failure to create pipes has been logged */
     size_t chunk_size;

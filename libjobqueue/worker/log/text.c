@@ -3,6 +3,9 @@
  * Formats the worker's log lines for people; json.c is the alternative. logger.c decides what to
  * log, and calls these functions through jobq__log_formatter_text. A job's `disposition` is what
  * the retry policy has decided for it.
+ *
+ * A `delivery` describes one reserved job. A handler may consist of steps, which are parts whose
+ * results are saved. An undo is a callback that rolls a completed step back when the job fails.
  */
 #include <jobqueue/inspect.h>
 #include <string.h>
@@ -11,6 +14,8 @@
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/log/formatter.h"
+
+enum { WHOLE_SECONDS_FROM_MS = 10000 }; /* longer durations are shown without decimals */
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
@@ -32,23 +37,23 @@ void jobq__text_timestamp(jobq__logger *logger)
 void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max)
 {
     char text[JOBQ__LOG_MESSAGE_MAX + 8];
-    size_t cut = jobq__utf8_truncate(p, n, max);
+    size_t length = jobq__utf8_truncate(p, n, max);
 
-    jobq__str_one_line(text, sizeof(text), p, cut);
+    jobq__str_one_line(text, sizeof(text), p, length);
     jobq__buf_adds(line, text);
-    if (cut < n)
+    if (length < n)
         jobq__buf_adds(line, "...");
 }
 
 static void add_seconds(jobq__buf *line, int64_t ms)
 {
-    if (ms >= 10000)
+    if (ms >= WHOLE_SECONDS_FROM_MS)
         jobq__buf_addf(line, "%lld s", (long long)((ms + 500) / 1000));
     else
         jobq__buf_addf(line, "%.3g s", (double)ms / 1000);
 }
 
-static void add_attempt(jobq__buf *line, const jobq__delivery *delivery)
+static void add_attempt_number(jobq__buf *line, const jobq__delivery *delivery)
 {
     jobq__buf_addf(line, " attempt %lld",
                    (long long)(delivery->counters.failures + delivery->counters.crashes + 1));
@@ -56,6 +61,7 @@ static void add_attempt(jobq__buf *line, const jobq__delivery *delivery)
         jobq__buf_addf(line, "/%lld", (long long)delivery->policy.tries);
 }
 
+/* Appends "[TIME] VERB: NAME ID". The name is shown without a prefix such as "laravel:". */
 static void begin_line(jobq__logger *logger, const char *verb, const jobq__delivery *delivery)
 {
     const char *name = jobq_display_name(delivery->name);
@@ -74,7 +80,7 @@ static void begin_line(jobq__logger *logger, const char *verb, const jobq__deliv
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 /* Describes an outcome that the store did not confirm. */
-static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
+static void add_store_failure(jobq__buf *line, jobq_outcome outcome, int status)
 {
     const char *detail = "could not be stored";
 
@@ -125,60 +131,64 @@ static void add_dead_reason(jobq__buf *line, const jobq__disposition *dispositio
         jobq__buf_adds(line, " with undos pending");
 }
 
-static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
+/* Appends how the attempt ended and what follows, such as " attempt 1/3, retrying in 5 s". */
+static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
 {
-    const jobq__disposition *disposition = end->disposition;
+    const jobq__disposition *disposition = attempt->disposition;
 
-    if (end->outcome == JOBQ_OUTCOME_DONE) {
-        jobq__buf_addf(line, " %lld ms", (long long)(end->duration_ms < 0 ? 0 : end->duration_ms));
-    } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->duration_ms < 0) {
+    if (attempt->outcome == JOBQ_OUTCOME_DONE) {
+        jobq__buf_addf(line, " %lld ms",
+                       (long long)(attempt->duration_ms < 0 ? 0 : attempt->duration_ms));
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED && attempt->duration_ms < 0) {
         jobq__buf_adds(line, " before it started");
     } else if (disposition->reason == JOBQ__REASON_CANCELLED) {
         jobq__buf_adds(line, " after ");
-        add_seconds(line, end->duration_ms);
-        jobq__text_error(line, end->job_error);
+        add_seconds(line, attempt->duration_ms);
+        jobq__text_error(line, attempt->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
         add_dead_reason(line, disposition);
-        jobq__text_error(line, end->job_error);
+        jobq__text_error(line, attempt->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
-    } else if (end->outcome == JOBQ_OUTCOME_SUSPENDED) {
-        /* The delay of a wait without a timeout is the maximum, less the time since the step. */
+    } else if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
+        /* A job that waits without a timeout is given a delay of about ten years. */
         if (disposition->delay_ms > JOBQ__TEN_YEARS_MS / 2) {
             jobq__buf_adds(line, " until it is woken");
         } else {
             jobq__buf_adds(line, " for up to ");
             add_seconds(line, disposition->delay_ms);
         }
-        jobq__text_error(line, end->job_error);
-    } else if (jobq__outcome_is_release(end->outcome)) {
+        jobq__text_error(line, attempt->job_error);
+    } else if (jobq__outcome_is_release(attempt->outcome)) {
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);
     } else {
+        /* A timeout or crash inside a step counts against the tries of that step, not those of the
+         * job. The job's attempt number would therefore be misleading. */
         const bool uses_step_try =
-            end->delivery->in_step && jobq__outcome_interrupts_step(end->outcome);
+            attempt->delivery->in_step && jobq__outcome_interrupts_step(attempt->outcome);
 
         if (!uses_step_try)
-            add_attempt(line, end->delivery);
+            add_attempt_number(line, attempt->delivery);
         jobq__buf_adds(line, uses_step_try ? " in a step, continuing in " : ", retrying in ");
         add_seconds(line, disposition->delay_ms);
-        jobq__text_error(line, end->job_error);
+        jobq__text_error(line, attempt->job_error);
     }
 }
 
-static void format_end(jobq__logger *logger, const jobq__log_attempt *end)
+static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
-    begin_line(logger, end->verb, end->delivery);
-    if (end->status != 0) {
-        add_status(&logger->line, end->outcome, end->status);
-        jobq__text_error(&logger->line, end->job_error);
-    } else if (end->disposition->begins_undos) {
-        jobq__text_error(&logger->line, end->job_error);
+    begin_line(logger, attempt->verb, attempt->delivery);
+    if (attempt->status != 0) {
+        add_store_failure(&logger->line, attempt->outcome, attempt->status);
+        jobq__text_error(&logger->line, attempt->job_error);
+    } else if (attempt->disposition->begins_undos) {
+        jobq__text_error(&logger->line, attempt->job_error);
     } else {
-        add_outcome(&logger->line, end);
+        add_outcome(&logger->line, attempt);
     }
-    if (end->with_trace)
-        jobq__text_trace(&logger->line, end->job_error);
+    if (attempt->with_trace)
+        jobq__text_trace(&logger->line, attempt->job_error);
 }
 
 /* ---- other messages -------------------------------------------------------------------------- */
@@ -210,7 +220,7 @@ static void format_start(jobq__logger *logger)
 static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
     begin_line(logger, "Processing", delivery);
-    add_attempt(&logger->line, delivery);
+    add_attempt_number(&logger->line, delivery);
 }
 
 static void format_info(jobq__logger *logger, const char *text)

@@ -5,6 +5,10 @@
  * timeouts and replaces dead processes. Each child occupies one slot of the shared memory. The loop
  * returns when all job outcomes are stored (`dispatcher_done`) and every process has been reaped.
  * The watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
+ *
+ * With the option `preload`, children inherit the loaded application. Without it, each executes the
+ * command again. A master is `supervised` if a further process above it starts and restarts the
+ * pool (pools/supervisor.h). `hooks` are callbacks of the PHP or Python binding.
  */
 #include "worker/master/master.h"
 
@@ -32,7 +36,7 @@
 
 enum {
     FIRST_WATCHDOG_MS = 10000, /* time for a new dispatcher to show that it is alive */
-    SUSPENDED_MS = 3000,       /* a longer gap between rounds means that the master was suspended */
+    SUSPENDED_MS = 3000,       /* a longer iteration means that the master was suspended */
     RESUME_GRACE_MS = 10000,   /* how long the watchdog is off after that */
     BODY_MAX = 64 << 20,
     RESULT_OVERHEAD = 8192
@@ -64,7 +68,7 @@ static bool has_children(const jobq__master *master)
 
 /* Blocks signals across the fork, so that the master's handlers never run in the new process. That
  * process unblocks them after installing its own. */
-static pid_t fork_blocked(jobq_worker *worker)
+static pid_t fork_with_signals_blocked(jobq_worker *worker)
 {
     const jobq_worker_hooks *hooks = &worker->hooks;
     sigset_t all, before;
@@ -104,7 +108,7 @@ static int fork_dispatcher(jobq__master *master)
     master->dispatcher_killed = false;
     atomic_store(&master->control_block->watchdog_deadline_ms, master->first_watchdog_ms);
     jobq__capture_open(master->capture, &pipes);
-    pid = fork_blocked(master->worker);
+    pid = fork_with_signals_blocked(master->worker);
     if (pid == 0) {
         master->worker->fork_generation = jobq__fork_generation();
         jobq__signals_dispatcher();
@@ -118,16 +122,16 @@ static int fork_dispatcher(jobq__master *master)
     return 0;
 }
 
-static void refork_dispatcher(jobq__master *master)
+static void restart_dispatcher_if_due(jobq__master *master)
 {
     if (master->dispatcher || atomic_load(&master->control_block->dispatcher_done))
         return;
-    jobq__master_wake_by(master, master->dispatcher_at_ms);
-    if (master->now_ms < master->dispatcher_at_ms)
+    jobq__master_wake_by(master, master->dispatcher_restart_at_ms);
+    if (master->now_ms < master->dispatcher_restart_at_ms)
         return;
     if (fork_dispatcher(master) < 0) {
         jobq__logger_error(master->logger, "%s", jobq_error_message(jobq_error_last()));
-        master->dispatcher_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
+        master->dispatcher_restart_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
     }
 }
 
@@ -142,7 +146,7 @@ static int fork_child(jobq__master *master, uint32_t i)
     atomic_store(&slot->state, JOBQ__SLOT_STARTING);
     slot->has_json_output = jobq__logger_is_json(master->logger);
     jobq__capture_open(master->capture, &pipes);
-    pid = fork_blocked(master->worker);
+    pid = fork_with_signals_blocked(master->worker);
     if (pid == 0) {
         const bool preload = master->worker->run_conf->s.preload;
 
@@ -160,9 +164,10 @@ static int fork_child(jobq__master *master, uint32_t i)
     saved_errno = errno;
     jobq__capture_register(master->capture, &pipes, pid, i);
     if (pid < 0) {
-        snprintf(master->last_death, sizeof(master->last_death), "fork: %s", strerror(saved_errno));
+        snprintf(master->last_exit_cause, sizeof(master->last_exit_cause), "fork: %s",
+                 strerror(saved_errno));
         atomic_store(&slot->state, JOBQ__SLOT_FREE);
-        jobq__master_record_failed_start(master);
+        jobq__master_handle_failed_start(master);
         return JOBQ_ROLE_MASTER;
     }
     setpgid(pid, pid); /* the child does this too, to avoid a race */
@@ -171,8 +176,10 @@ static int fork_child(jobq__master *master, uint32_t i)
     return JOBQ_ROLE_MASTER;
 }
 
-/* A replacement starts while the old child is still working, so there can be up to twice as many
- * children as the pool's size. Those that autoscaling has removed do not count. */
+/* Returns how many children to fork now, which is zero or negative if there are enough. A child
+ * that is about to exit (`leaving`) is replaced in advance, as long as there are at most twice as
+ * many children as the pool's size. Children that were told to exit, as by autoscaling, do not
+ * count. */
 static int64_t count_missing_children(const jobq__master *master)
 {
     int64_t active = 0, leaving = 0, size;
@@ -194,6 +201,7 @@ static int64_t count_missing_children(const jobq__master *master)
     return leaving > size ? 2 * size - leaving - active : size - active;
 }
 
+/* Returns JOBQ_ROLE_CHILD in each new child and JOBQ_ROLE_MASTER in the parent. */
 static int fork_missing_children(jobq__master *master)
 {
     int64_t missing = count_missing_children(master);
@@ -248,7 +256,9 @@ static void wait_for_events(jobq__master *master)
     jobq__fd_drain(master->shared->master_wakeup[0]);
 }
 
-static void update_clock(jobq__master *master)
+/* Reads the clock and resets the time of the next wakeup. If the master was suspended, the
+ * dispatcher probably was too, so it gets time to extend its watchdog deadline. */
+static void begin_iteration(jobq__master *master)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
@@ -259,17 +269,20 @@ static void update_clock(jobq__master *master)
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-/* systemd listens only to the process that it has started. */
+/* Reports the pool's state to the supervisor if there is one, and otherwise to systemd, which
+ * listens only to the process that it has started. */
 static void publish_state(jobq__master *master)
 {
     if (master->supervised)
-        jobq__master_report(master);
+        jobq__master_sync_with_supervisor(master);
     else
         jobq__master_wake_by(
             master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
 }
 
-static void run_timer(jobq__master *master)
+/* Calls the hook master_timer when it is due. The hook returns the delay until its next call, or a
+ * negative number for never (INT64_MAX). */
+static void run_timer_hook(jobq__master *master)
 {
     const jobq_worker_hooks *hooks = &master->worker->hooks;
 
@@ -286,21 +299,21 @@ static void run_timer(jobq__master *master)
 static int run_loop(jobq__master *master)
 {
     for (;;) {
-        update_clock(master);
+        begin_iteration(master);
         jobq__master_reap(master);
         jobq__master_handle_signals(master);
         jobq__master_enforce_limits(master);
         jobq__master_recycle_tick(master);
-        jobq__master_check_dispatcher(master);
+        jobq__master_kill_hung_dispatcher(master);
         jobq__master_supervise_exit(master);
         publish_state(master);
-        refork_dispatcher(master);
+        restart_dispatcher_if_due(master);
         if (!master->dispatcher && atomic_load(&master->control_block->dispatcher_done) &&
             !has_children(master))
             return JOBQ_ROLE_MASTER;
         if (fork_missing_children(master) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
-        run_timer(master);
+        run_timer_hook(master);
         wait_for_events(master);
     }
 }
@@ -323,7 +336,7 @@ static size_t max_body(const jobq_worker *worker)
     const size_t store_max = jobq__store_driver(worker->queue->store)->max_body;
     const size_t wanted = store_max && store_max < BODY_MAX ? store_max : BODY_MAX;
     const size_t minimum = (size_t)worker->queue->conf->s.max_payload;
-    const size_t slots = 2 * (size_t)max_pool_size(worker);
+    const size_t slots = 2 * (size_t)max_pool_size(worker); /* children and their replacements */
     struct rlimit limit;
     uint64_t share;
 
@@ -341,7 +354,9 @@ static size_t max_result(const jobq_worker *worker)
     return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
 }
 
-static int prepare(jobq__master *master)
+/* Sets up the shared memory and the log, checks that forking is safe, and forks the dispatcher. The
+ * loop forks the children. */
+static int start_pool(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
     int rc = jobq__shared_new(&worker->shared, max_pool_size(worker),
@@ -370,18 +385,20 @@ static int prepare(jobq__master *master)
 
     jobq_queue_disconnect(worker->queue);
     jobq__master_recycle_init(master);
-    rc = jobq__preflight_check(worker, master->logger, master->spawn_reason,
-                               sizeof(master->spawn_reason));
+    rc = jobq__preflight_check(worker, master->logger, master->no_preload_reason,
+                               sizeof(master->no_preload_reason));
     if (rc < 0)
         return rc;
     worker->master_pid = getpid();
+    /* A child that executes the command again needs a file from which to map the shared memory. */
     if (!worker->run_conf->s.preload || master->recycle.may_stop_preloading) {
         master->spawn_fd = jobq__spawn_prepare(worker);
         if (master->spawn_fd < 0)
             return master->spawn_fd;
     }
 
-    update_clock(master);
+    begin_iteration(master);
+    /* The pool obeys only the restart requests that are newer than this mark. */
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);
@@ -391,7 +408,8 @@ static int prepare(jobq__master *master)
     return fork_dispatcher(master);
 }
 
-static void log_shutdown(jobq__master *master, int *code_out)
+/* Forwards the remaining output, sets the exit code, and logs why the worker has stopped. */
+static void finish_shutdown(jobq__master *master, int *code_out)
 {
     jobq_worker *worker = master->worker;
 
@@ -415,7 +433,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
     static volatile jobq__master inherited __attribute__((unused));
     jobq__master master = {
         .worker = worker, .spawn_fd = -1, .supervised = jobq__channel_open() != NULL};
-    const int rc = prepare(&master);
+    const int rc = start_pool(&master);
 
     if (rc >= 0) {
         jobq__preflight_warn(worker, master.logger);
@@ -423,7 +441,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
             inherited = master;
             return JOBQ_ROLE_CHILD;
         }
-        log_shutdown(&master, code_out);
+        finish_shutdown(&master, code_out);
     }
     jobq__master_recycle_free(&master);
     jobq__capture_free(master.capture);

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of the master, the process that supervises a pool. It has no store connection and
- * runs no handlers: the dispatcher process and the children do that. Each child occupies one slot
+ * Private state of the master, the parent process of a pool. It forks and monitors the dispatcher
+ * (which makes all store calls) and the children (which run handlers). Each child occupies one slot
  * of the shared memory (ipc/shm.h).
+ *
+ * The "supervisor" is an optional process above the master, which starts and restarts whole pools
+ * (pools/supervisor.h). With the option `preload`, children inherit the loaded application from the
+ * master. Without it, each loads the application itself.
  */
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
@@ -12,14 +16,16 @@
 #include "worker/pools/release.h"
 #include "worker/pools/watch.h"
 
+/* The longest sleep of the main loop while jobs are running, and while none are. */
 enum { JOBQ__TICK_MS = 50, JOBQ__IDLE_TICK_MS = 1000 };
 
 /* The master's record of the process in one slot. */
 typedef struct {
     pid_t pid; /* 0 = no process */
     int64_t forked_ms;
-    int64_t kill_at_ms; /* the end of its time to record a stack trace, or 0 */
-    bool seen_started, killed;
+    int64_t kill_at_ms; /* when to send SIGKILL after asking it for a stack trace, or 0 */
+    bool seen_started;  /* the master has noticed that it completed its startup */
+    bool killed;        /* the master has sent it a fatal signal */
 } jobq__child_process;
 
 typedef struct {
@@ -28,47 +34,57 @@ typedef struct {
     jobq__control_block *control_block;
     jobq__logger *logger;
     jobq__capture *capture;
-    jobq__notifier notifier;
+    jobq__notifier notifier;       /* for systemd */
     jobq__child_process *children; /* one per slot */
-    int64_t now_ms;                /* of this round */
-    int64_t wake_ms;               /* latest start of the next round */
-    int spawn_fd;           /* the shared memory file for preload=false, otherwise negative */
-    char spawn_reason[256]; /* why preload=auto turned preloading off, or empty */
-    /* Counted apart, because a service manager may signal the supervisor and every master. */
-    int stop_signals, passed_stop_signals;
+    int64_t now_ms;                /* monotonic time at which this iteration of the loop began */
+    int64_t wake_ms;               /* latest start of the next iteration */
+    int spawn_fd;                /* the shared memory file for preload=false, otherwise negative */
+    char no_preload_reason[256]; /* why preload=auto turned preloading off, or empty */
+    /* The stop signals received directly, and through the supervisor. A second signal interrupts
+     * the jobs. A service manager may signal both processes at once, which must not count as
+     * two. */
+    int direct_stop_signals, relayed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
-    bool had_child;                               /* a child has completed its startup */
+    bool any_child_started;                       /* a child has completed its startup */
     /* Consecutive children that died during startup. */
     int failed_starts;
     unsigned early_exits; /* consecutive children that started but died before a job */
-    int64_t fork_at_ms, fork_backoff_ms;
-    char last_death[512];
-    /* dispatcher */
+    int64_t fork_at_ms, fork_backoff_ms; /* after failures, no child is forked before fork_at_ms */
+    char last_exit_cause[512];           /* of the latest child, for the log */
+
+    /* The dispatcher: */
     pid_t dispatcher;
     bool dispatcher_killed;
-    int64_t dispatcher_forked_ms, dispatcher_at_ms; /* dispatcher_at_ms: when to restart it */
-    int64_t first_watchdog_ms; /* it counts as hung if it has not reported by then */
+    int64_t dispatcher_forked_ms, dispatcher_restart_at_ms;
+    /* The watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
+     * This is its initial value. */
+    int64_t first_watchdog_ms;
     /* consecutive deaths before the first watchdog update */
     int dispatcher_failures;
     int64_t watchdog_resumes_ms; /* no watchdog until then, as the master was suspended */
-    /* supervisor (pools/supervisor.h) */
+
+    /* Whether there is a supervisor, and the latest report to it (JOBQ__REPORT_*): */
     bool supervised;
     int reported_flags;
     int64_t reported_ms;
-    int64_t timer_at_ms; /* when the binding's master_timer is due */
-    /* recycle.c */
+
+    int64_t timer_at_ms; /* when the hook master_timer is due; INT64_MAX = never */
+
+    /* Picking up newly deployed code (recycle.c): */
     struct {
         jobq__release release;
         jobq__watch_list sources; /* the files that this process has loaded */
-        bool source_changed, may_stop_preloading;
-        int64_t poll_at_ms, limit_at_ms;
+        bool source_changed;
+        bool may_stop_preloading; /* the option preload was `auto` */
+        int64_t poll_at_ms;       /* the next check for changed code */
+        int64_t limit_at_ms;      /* when the pool reaches recycle_time; 0 = not set yet */
     } recycle;
 } jobq__master;
 
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
 int jobq__master_run(jobq_worker *worker, int *code_out);
 
-/* Makes the next round start no later than at_ms. */
+/* Makes the loop's next iteration start no later than at_ms. */
 static inline void jobq__master_wake_by(jobq__master *master, int64_t at_ms)
 {
     if (at_ms < master->wake_ms)
@@ -84,15 +100,17 @@ void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
 
 /* reap.c */
 void jobq__master_reap(jobq__master *master);
-/* Records a failed fork or a child that died during startup. */
-void jobq__master_record_failed_start(jobq__master *master);
-void jobq__master_check_dispatcher(jobq__master *master); /* kills it if it hangs */
+/* Delays the next fork after one has failed or a child has died during startup. Repeated failures
+ * can stop the worker. */
+void jobq__master_handle_failed_start(jobq__master *master);
+void jobq__master_kill_hung_dispatcher(jobq__master *master);
 
 /* recycle.c */
 void jobq__master_recycle_init(jobq__master *master); /* before preload=auto is resolved */
 void jobq__master_recycle_free(jobq__master *master);
 void jobq__master_recycle_tick(jobq__master *master);
-/* Returns whether a child may start now. Turns preloading off if it must load the application. */
+/* Returns whether a child may be forked now. If the master's code may be outdated, this turns
+ * preloading off or begins a restart of the worker. */
 bool jobq__master_recycle_before_fork(jobq__master *master);
 
 /* restart.c */
@@ -101,7 +119,7 @@ bool jobq__master_is_replaced(const jobq__master *master);
 /* Stops this pool in favour of the one that the supervisor starts next. */
 void jobq__master_stop_for_restart(jobq__master *master);
 /* Stops after a restart request, and reports the pool's state to the supervisor. */
-void jobq__master_report(jobq__master *master);
+void jobq__master_sync_with_supervisor(jobq__master *master);
 
 /* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`.
  * Also enforces max_memory. */
@@ -111,7 +129,8 @@ void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_s
 void jobq__master_handle_signals(jobq__master *master);
 /* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused);
-void jobq__master_enforce_limits(jobq__master *master); /* timeouts, drain and recycle_time */
+/* Enforces job timeouts, max_memory, the shutdown timeout and recycle_time. */
+void jobq__master_enforce_limits(jobq__master *master);
 /* Asks the children to exit once all job outcomes are stored, and kills the slow ones. */
 void jobq__master_supervise_exit(jobq__master *master);
 void jobq__master_kill_child(jobq__master *master, uint32_t i);

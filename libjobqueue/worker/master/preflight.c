@@ -33,6 +33,11 @@ enum { THREAD_WAIT_MS = 250 };
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
+/* Each detect_* function returns whether it has found a connection that children cannot share. If
+ * so, it appends a description to `out`. */
+
+/* Whether `fd` is the file that user_data (a struct stat) describes. An "idle" descriptor never
+ * matches: this library keeps it open without using it, and forked children close it. */
 static int is_same_file(void *user_data, int fd)
 {
     const struct stat *wanted = user_data;
@@ -62,8 +67,10 @@ static int find_sqlite_file(const void *user_data)
     return jobq__process_each_fd(match_sqlite_file, NULL);
 }
 
-static bool describe_sqlite_file(jobq__buf *out)
+static bool detect_sqlite_file(jobq__buf *out)
 {
+    /* The search runs with this library suspended as for a fork, to find only the application's
+     * files. */
     const int fd = jobq__fork_inspect(find_sqlite_file, NULL);
     char link[64], path[PATH_MAX] = "";
 
@@ -75,7 +82,8 @@ static bool describe_sqlite_file(jobq__buf *out)
     return true;
 }
 
-/* Whether descriptor `fd` of a subprocess is a pipe to this process, and not an inherited one. */
+/* Whether descriptor `fd` of a subprocess is a pipe that this process also has open. A standard
+ * stream that the subprocess has merely inherited does not count. */
 static bool is_piped_to_us(const char *pid, int fd)
 {
     char path[64];
@@ -87,7 +95,7 @@ static bool is_piped_to_us(const char *pid, int fd)
 }
 
 /* A subprocess that answers requests over its standard input and output is a connection too. */
-static bool describe_subprocess(jobq__buf *out)
+static bool detect_subprocess(jobq__buf *out)
 {
     FILE *children = fopen("/proc/thread-self/children", "re");
     bool found = false;
@@ -103,7 +111,8 @@ static bool describe_subprocess(jobq__buf *out)
     return found;
 }
 
-/* A socket without FD_CLOEXEC may come from the process that started the worker. */
+/* Whether `fd` is a listening socket that the application has opened. A socket without FD_CLOEXEC
+ * may come from the process that started the worker. */
 static int is_own_listener(void *user_data, int fd)
 {
     int listens = 0;
@@ -114,10 +123,13 @@ static int is_own_listener(void *user_data, int fd)
            (fcntl(fd, F_GETFD) & FD_CLOEXEC);
 }
 
-/* `client` is the database client that the binding has found connected, or empty. Other sockets
- * count only with preload=auto, because many of their clients reconnect by themselves. They do not
- * count if the application listens, because loading it again would find the address in use. */
-static bool describe_socket(const jobq_worker *worker, const char *client, jobq__buf *out)
+/* `client` names a database client that the PHP or Python binding has found connected, such as "PDO
+ * pgsql", or is empty. Such a connection always counts.
+ *
+ * Other sockets count only with preload=auto, because many of their clients reconnect by
+ * themselves. Even then they are ignored if the application also listens on a port, because a child
+ * that loaded it again would find that port in use. */
+static bool detect_socket(const jobq_worker *worker, const char *client, jobq__buf *out)
 {
     jobq__buf addresses = {0};
     bool found;
@@ -132,9 +144,12 @@ static bool describe_socket(const jobq_worker *worker, const char *client, jobq_
     return found;
 }
 
-/* On macOS, Objective-C and many system libraries crash in a forked process, and interpreters use
- * them for things as common as an HTTP request. An application that has pushed jobs is still
- * forked, because each child would push them again. */
+/* Whether to turn preloading off because of the platform, unless the user has asked for it. On
+ * macOS, many system libraries crash in a forked process, and interpreters use them for things as
+ * common as an HTTP request. The hook prepare_pool indicates that this is an interpreter.
+ *
+ * An application that has pushed jobs while loading is still forked, because each child that loaded
+ * it would push them again. */
 static bool should_avoid_fork(const jobq_worker *worker)
 {
     return !JOBQ__LINUX && worker->hooks.prepare_pool && !jobq__has_pushed &&
@@ -146,7 +161,7 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
 {
     jobq__settings *settings = &worker->run_conf->s;
     char client[128] = "", option[JOBQ__OPTION_NAME_SIZE];
-    jobq__buf found = {0};
+    jobq__buf reason = {0};
     bool is_connected;
     int rc = 0;
 
@@ -154,32 +169,33 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
         worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
     if (should_avoid_fork(worker)) {
         settings->preload = false;
-        jobq__buf_adds(&found, "forking it is safe only on Linux");
+        jobq__buf_adds(&reason, "forking it is safe only on Linux");
         jobq__logger_note(logger, "Loading the application in each child, because %s",
-                          jobq__buf_text(&found));
+                          jobq__buf_text(&reason));
     }
 
     is_connected = settings->preload && settings->check_connections &&
-                   (describe_subprocess(&found) || describe_socket(worker, client, &found) ||
-                    describe_sqlite_file(&found));
+                   (detect_subprocess(&reason) || detect_socket(worker, client, &reason) ||
+                    detect_sqlite_file(&reason));
     if (is_connected && settings->preload == JOBQ__PRELOAD_AUTO)
         jobq__logger_note(logger,
                           "Loading the application in each child, because %s. To load it only "
                           "once and save memory, connect on first use",
-                          jobq__buf_text(&found));
+                          jobq__buf_text(&reason));
     else if (is_connected)
         rc = jobq__error_set(
             JOBQ_EUNSUPPORTED,
             "cannot start the worker: %s, and forked children cannot share it. Close it before the "
             "worker runs and connect in the handler or in a child.started listener, or set %s to "
             "false to load the application in each child",
-            jobq__buf_text(&found),
+            jobq__buf_text(&reason),
             jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
 
     if (rc == 0)
-        jobq__format(reason_out, size, "%s", jobq__buf_text(&found));
+        jobq__format(reason_out, size, "%s", jobq__buf_text(&reason));
+    /* From here on, preload is true or false, and no longer `auto`. */
     settings->preload = (int8_t)(settings->preload && !is_connected);
-    jobq__buf_free(&found);
+    jobq__buf_free(&reason);
     return rc;
 }
 
@@ -193,6 +209,8 @@ static int is_other_running_thread(void *user_data, int thread)
     return state == 'R' || state == 'D'; /* running, or in uninterruptible I/O */
 }
 
+/* Waits briefly until all other threads are blocked. A running thread may hold a lock of the C
+ * library, which would stay locked forever in a forked child. */
 void jobq__preflight_wait_for_threads(void)
 {
     const int64_t deadline_ms = jobq__clock_mono_ms() + THREAD_WAIT_MS;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks whether the application's process can be forked safely.
+ * Checks whether the application's process can be forked safely. With the option `preload`, the
+ * children inherit the loaded application through the fork. Without it, each loads it again.
  */
 #ifndef JOBQ_WORKER_MASTER_PREFLIGHT_H
 #define JOBQ_WORKER_MASTER_PREFLIGHT_H

@@ -4,7 +4,14 @@
  * store calls), and delays restarts after repeated failures. It waits for specific pids, so that
  * the application can still reap its own subprocesses.
  *
- * A child's slot is the shared memory in which it reports its state.
+ * A child's slot is the shared memory in which it reports its state. Two kinds of failure are
+ * counted, each with its own backoff:
+ *
+ * - A "failed start": the fork failed, or the child died before it had completed its startup.
+ * - An "early exit": the child completed its startup, but died at once and without a job.
+ *
+ * If either keeps happening, an "outage" can begin, in which the worker reports that it is not
+ * ready.
  */
 #include <errno.h>
 #include <signal.h>
@@ -48,27 +55,32 @@ static void back_off(jobq__master *master)
     master->fork_at_ms = master->now_ms + master->fork_backoff_ms;
 }
 
-void jobq__master_record_failed_start(jobq__master *master)
+/* Delays the next fork. After MAX_FAILED_STARTS in a row with no working child left, it begins an
+ * outage or stops the worker. */
+void jobq__master_handle_failed_start(jobq__master *master)
 {
     back_off(master);
     if (master->failed_starts == 0)
-        jobq__logger_error(master->logger, "a child failed at startup: %s", master->last_death);
+        jobq__logger_error(master->logger, "a child failed at startup: %s",
+                           master->last_exit_cause);
     if (++master->failed_starts < MAX_FAILED_STARTS || has_started_child(master) ||
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
-    /* The application could be loaded before, so something that it needs may be down. The
-     * dispatcher stops the worker if the outage lasts. */
-    if (master->had_child && !jobq__loop_is_finite(master->worker)) {
+    /* The application could be loaded before, so something that it needs may be down. The worker
+     * keeps trying, unless it is meant to end by itself (as with --once). The dispatcher stops it
+     * if the outage lasts. */
+    if (master->any_child_started && !jobq__loop_is_finite(master->worker)) {
         jobq__loop_begin_outage(master->worker, "children keep failing at startup");
         return;
     }
-    jobq__logger_error(master->logger, "children keep failing at startup: %s", master->last_death);
-    if (master->spawn_reason[0])
+    jobq__logger_error(master->logger, "children keep failing at startup: %s",
+                       master->last_exit_cause);
+    if (master->no_preload_reason[0])
         jobq__logger_error(master->logger,
                            "each child loaded the application again, because %s. If it can be "
                            "loaded only once, connect on first use, or pass --preload=true, which "
                            "allows connections other than to databases and subprocesses",
-                           master->spawn_reason);
+                           master->no_preload_reason);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);
 }
@@ -76,7 +88,7 @@ void jobq__master_record_failed_start(jobq__master *master)
 /* Kills the process group of a child that crashed or was interrupted, because its job may be
  * retried at any moment. After an orderly exit its subprocesses keep running. The child has not
  * been reaped yet, so its process group id cannot have been reused. */
-static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
+static void kill_subprocesses_after_crash(const jobq__slot *slot, const siginfo_t *info)
 {
     if (atomic_load(&slot->interrupted) || info->si_code != CLD_EXITED || info->si_status != 0)
         kill(-info->si_pid, SIGKILL);
@@ -84,8 +96,8 @@ static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
 
 /* Whether the child died unexpectedly before its first job. Such deaths are likely to repeat, and
  * would cause a tight fork loop without a backoff. */
-static bool died_early_without_cause(const jobq__master *master, const jobq__child_process *process,
-                                     const jobq__slot *slot)
+static bool is_early_exit(const jobq__master *master, const jobq__child_process *process,
+                          const jobq__slot *slot)
 {
     const bool was_told_to_exit = process->killed || atomic_load(&slot->exit_requested) ||
                                   atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE;
@@ -97,40 +109,48 @@ static bool died_early_without_cause(const jobq__master *master, const jobq__chi
 }
 
 /* Backs off, and logs the 1st, 2nd, 4th, 8th ... consecutive occurrence. */
-static void record_early_exit(jobq__master *master)
+static void handle_early_exit(jobq__master *master)
 {
-    const unsigned n = master->early_exits++;
-    const int64_t wait_ms = n <= MAX_DOUBLINGS ? BACKOFF_FIRST_MS << n : BACKOFF_MAX_MS;
+    const unsigned previous = master->early_exits++;
+    const int64_t wait_ms =
+        previous <= MAX_DOUBLINGS ? BACKOFF_FIRST_MS << previous : BACKOFF_MAX_MS;
 
     master->fork_at_ms = master->now_ms + wait_ms;
     if (master->early_exits >= MAX_FAILED_STARTS)
         jobq__loop_begin_outage(master->worker, "children keep dying before their first job");
-    if ((master->early_exits & n) == 0) /* a power of two */
+    if ((master->early_exits & previous) == 0) /* early_exits is a power of two */
         jobq__logger_error(master->logger,
                            "a child died before its first job: %s; starting another in %.2g s",
-                           master->last_death, (double)wait_ms / 1000);
+                           master->last_exit_cause, (double)wait_ms / 1000);
 }
 
-static void classify_exit(jobq__master *master, const jobq__child_process *process,
-                          const jobq__slot *slot, int status)
+/* Notes why the child exited, preferably from its own fatal error message, and backs off if that
+ * was a failed start or an early exit. */
+static void handle_child_exit(jobq__master *master, const jobq__child_process *process,
+                              const jobq__slot *slot, int status)
 {
     const size_t n = atomic_load(&slot->fatal_n);
 
     if (n && n <= JOBQ__FATAL_SIZE)
-        jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
+        jobq__str_one_line(master->last_exit_cause, sizeof(master->last_exit_cause), slot->fatal,
+                           n);
     else if (atomic_load(&slot->lost_connection))
-        jobq__format(master->last_death, sizeof(master->last_death), "its database did not answer");
+        jobq__format(master->last_exit_cause, sizeof(master->last_exit_cause),
+                     "its database did not answer");
     else
-        describe_status(status, master->last_death, sizeof(master->last_death));
+        describe_status(status, master->last_exit_cause, sizeof(master->last_exit_cause));
+
     if (!atomic_load(&slot->started) && !process->killed &&
         !atomic_load(&master->control_block->dispatcher_done))
-        jobq__master_record_failed_start(master);
-    else if (died_early_without_cause(master, process, slot))
-        record_early_exit(master);
+        jobq__master_handle_failed_start(master);
+    else if (is_early_exit(master, process, slot))
+        handle_early_exit(master);
     else
         master->early_exits = 0;
 }
 
+/* If child i has exited, reaps it and marks its slot DEAD. The dispatcher then deals with its
+ * jobs. */
 static void reap_child(jobq__master *master, uint32_t i)
 {
     jobq__child_process *process = &master->children[i];
@@ -139,10 +159,11 @@ static void reap_child(jobq__master *master, uint32_t i)
     siginfo_t info = {0};
     int status = 0;
 
+    /* WNOWAIT leaves the child unreaped until its process group has been dealt with. */
     if (waitid(P_PID, (id_t)process->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
         if (info.si_pid != process->pid)
             return;
-        kill_subprocesses(slot, &info);
+        kill_subprocesses_after_crash(slot, &info);
         if (wait4(process->pid, &status, 0, &usage) > 0)
             slot->final_usage = jobq__usage_at_exit(&slot->meter, &usage);
     } else if (errno == EINTR) {
@@ -153,18 +174,18 @@ static void reap_child(jobq__master *master, uint32_t i)
     if (atomic_load(&slot->started) && slot->retire_reason[0])
         jobq__logger_info(master->logger, "Recycling child %d: %.*s", (int)process->pid,
                           (int)sizeof(slot->retire_reason), slot->retire_reason);
-    classify_exit(master, process, slot, status);
+    handle_child_exit(master, process, slot, status);
     *process = (jobq__child_process){0};
     atomic_store(&slot->wait_status, status);
     atomic_store(&slot->state, JOBQ__SLOT_DEAD);
     jobq__master_wake_dispatcher(master);
 }
 
-static void record_successful_start(jobq__master *master, uint32_t i)
+static void reset_backoff_if_started(jobq__master *master, uint32_t i)
 {
     if (master->children[i].seen_started || !atomic_load(&jobq__master_slot(master, i)->started))
         return;
-    master->children[i].seen_started = master->had_child = true;
+    master->children[i].seen_started = master->any_child_started = true;
     master->failed_starts = 0;
     master->fork_backoff_ms = 0;
 }
@@ -180,7 +201,10 @@ static void give_up(jobq__master *master, const char *cause)
     atomic_store(&master->control_block->dispatcher_done, 1);
 }
 
-static void replace_dispatcher(jobq__master *master, int status)
+/* Sets when a dead dispatcher is forked again, or stops the worker if it keeps dying at startup. A
+ * working dispatcher keeps extending its watchdog deadline, so an unchanged deadline means that it
+ * never got that far. */
+static void schedule_dispatcher_restart(jobq__master *master, int status)
 {
     const bool made_progress =
         atomic_load(&master->control_block->watchdog_deadline_ms) != master->first_watchdog_ms;
@@ -195,7 +219,7 @@ static void replace_dispatcher(jobq__master *master, int status)
     }
     if (!master->dispatcher_killed)
         jobq__logger_error(master->logger, "the dispatcher died (%s); restarting it", cause);
-    master->dispatcher_at_ms =
+    master->dispatcher_restart_at_ms =
         master->now_ms + (exited_early ? BACKOFF_FIRST_MS << master->dispatcher_failures : 0);
 }
 
@@ -211,12 +235,12 @@ static void reap_dispatcher(jobq__master *master)
     jobq__ready_set(master->worker, false);
     atomic_store(&master->control_block->dispatcher_sleeping, 0);
     if (!atomic_load(&master->control_block->dispatcher_done))
-        replace_dispatcher(master, status);
+        schedule_dispatcher_restart(master, status);
 }
 
 /* Kills a dispatcher that has hung: it did not extend its watchdog deadline in time. The check is
  * skipped after the master was suspended, as the dispatcher probably was too. */
-void jobq__master_check_dispatcher(jobq__master *master)
+void jobq__master_kill_hung_dispatcher(jobq__master *master)
 {
     if (!master->dispatcher || master->dispatcher_killed ||
         master->now_ms < master->watchdog_resumes_ms ||
@@ -242,7 +266,7 @@ static void reap_orphans(const jobq__master *master)
         for (uint32_t i = 0; i < master->control_block->slot_count; i++)
             is_ours = is_ours || info.si_pid == master->children[i].pid;
         if (is_ours)
-            return; /* reaped in the next round */
+            return; /* reaped in the next call */
         waitpid(info.si_pid, NULL, WNOHANG);
         info.si_pid = 0;
     }
@@ -254,7 +278,7 @@ void jobq__master_reap(jobq__master *master)
     for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
         if (!master->children[i].pid)
             continue;
-        record_successful_start(master, i);
+        reset_backoff_if_started(master, i);
         reap_child(master, i);
     }
     reap_orphans(master);

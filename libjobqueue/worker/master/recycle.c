@@ -8,13 +8,14 @@
  * code. So when a child reaches such a limit, the whole pool exits:
  *
  * 1. The pool pauses (JOBQ__PAUSED_AT_LIMIT), and starts no more jobs.
- * 2. When its running jobs have ended, the dispatcher process stops it (scheduler/policy.c).
+ * 2. When its running jobs have ended, the process that fetches jobs (the dispatcher) stops it.
  * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
  *    that job. The pool then stops the next time that it has no jobs.
  *
- * With preload=auto, a child that starts after a limit was reached, or after a source file has
- * changed, loads the application itself. If a deployment has switched a symbolic link to a new
- * release directory (pools/release.h), the worker restarts.
+ * Children normally inherit the application that the master has loaded ("preloading"). With
+ * preload=auto, a child that starts after a limit was reached, or after a source file has changed,
+ * loads the application itself. If a deployment has switched a symbolic link to a new release
+ * directory (pools/release.h), the worker restarts.
  */
 #include "worker/master/master.h"
 
@@ -57,8 +58,9 @@ static bool has_changed_source(jobq__master *master)
     return master->recycle.source_changed;
 }
 
-/* Every child starts in the master's directory, so only a new worker can run a new release. */
-static bool restart_for_new_release(jobq__master *master)
+/* Begins a graceful stop and returns true if a new release was deployed. Every child starts in the
+ * master's directory, so only a new worker can run a new release. */
+static bool restart_if_new_release(jobq__master *master)
 {
     if (!jobq__release_is_switched(&master->recycle.release))
         return false;
@@ -67,31 +69,34 @@ static bool restart_for_new_release(jobq__master *master)
     return true;
 }
 
+/* Returns whether a child may be forked now, which it may not if the pool is about to exit. Also
+ * turns preloading off for all later children once the master's code may be outdated. */
 bool jobq__master_recycle_before_fork(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
     jobq__settings *settings = &master->worker->run_conf->s;
 
     if ((atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT) ||
-        restart_for_new_release(master))
+        restart_if_new_release(master))
         return false;
 
-    if (!settings->preload || !master->recycle.may_stop_preloading || !master->had_child)
+    if (!settings->preload || !master->recycle.may_stop_preloading || !master->any_child_started)
         return true;
     if (atomic_load(&control_block->limit_reached) || has_changed_source(master))
         settings->preload = false;
     return true;
 }
 
-/* While the application keeps failing (app_outage), checks once a second whether its code has
- * changed. The old code is then unlikely to recover, so the pool is recycled. */
-static void check_outage(jobq__master *master)
+/* While the application cannot start jobs (app_outage), checks once a second whether its code has
+ * changed. If it has, the old code is unlikely to recover. Setting limit_reached then makes the
+ * pool exit as soon as it has no jobs. */
+static void recycle_if_failing_code_changed(jobq__master *master)
 {
     if (!atomic_load(&master->control_block->app_outage.since_ms) ||
         master->now_ms < master->recycle.poll_at_ms)
         return;
     master->recycle.poll_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
-    if (restart_for_new_release(master) || !has_changed_source(master))
+    if (restart_if_new_release(master) || !has_changed_source(master))
         return;
     if (!atomic_exchange(&master->control_block->limit_reached, 1))
         jobq__master_wake_dispatcher(master);
@@ -101,11 +106,11 @@ static void check_outage(jobq__master *master)
 
 /* Applies recycle_time to the pool as a whole, because children that are replaced for other reasons
  * may never get that old. The first call after a child has started only sets the deadline. */
-static void check_pool_age(jobq__master *master)
+static void recycle_if_too_old(jobq__master *master)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
 
-    if (!max_ms || !master->had_child || master->now_ms < master->recycle.limit_at_ms)
+    if (!max_ms || !master->any_child_started || master->now_ms < master->recycle.limit_at_ms)
         return;
     if (master->recycle.limit_at_ms) {
         jobq__control_block_reach_limit(master->control_block);
@@ -114,6 +119,7 @@ static void check_pool_age(jobq__master *master)
     master->recycle.limit_at_ms = master->now_ms + max_ms;
 }
 
+/* Whether child i has been running one of its jobs for LONG_JOB_MS. */
 static bool runs_long_job(const jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);
@@ -134,8 +140,8 @@ void jobq__master_recycle_tick(jobq__master *master)
 
     if (!is_enabled(master) || atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
-    check_outage(master);
-    check_pool_age(master);
+    recycle_if_failing_code_changed(master);
+    recycle_if_too_old(master);
     if (!(atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT))
         return;
     for (uint32_t i = 0; i < control_block->slot_count; i++)

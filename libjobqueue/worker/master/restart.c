@@ -13,6 +13,9 @@
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
 
+/* Whether this pool is stopping to make way for a new one. The flag `replaced` is not set yet if
+ * another process of the pool has only just read the restart request from the store. A request to
+ * stop for good (stop_requested) prevents the handover. */
 bool jobq__master_is_replaced(const jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
@@ -23,6 +26,7 @@ bool jobq__master_is_replaced(const jobq__master *master)
            !atomic_load(&control_block->stop_requested);
 }
 
+/* Begins the handover, unless it has begun already or the worker is stopping for good. */
 void jobq__master_stop_for_restart(jobq__master *master)
 {
     if (atomic_load(&master->control_block->stop_requested) ||
@@ -30,15 +34,17 @@ void jobq__master_stop_for_restart(jobq__master *master)
         return;
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RESTART);
 
-    /* The file for readiness probes is removed now, before the next worker can create it. The
-     * binding's timer callback gets the chance to do the same with the application's files. */
+    /* The file for readiness probes is removed now, because later it may belong to the next worker.
+     * The periodic hook of the PHP or Python binding is called early, so that it can do the same
+     * with the application's files. */
     if (master->worker->ready_file)
         unlink(master->worker->ready_file);
     if (master->worker->hooks.master_timer)
         master->worker->hooks.master_timer(master->worker->hooks.user_data);
 }
 
-void jobq__master_report(jobq__master *master)
+/* Begins the handover if a restart was requested, and sends a report if one is due. */
+void jobq__master_sync_with_supervisor(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
     int flags = 0;
@@ -47,7 +53,7 @@ void jobq__master_report(jobq__master *master)
         jobq__master_stop_for_restart(master);
         flags |= JOBQ__REPORT_REPLACED;
     }
-    if (atomic_load(&control_block->registered) && master->had_child)
+    if (atomic_load(&control_block->registered) && master->any_child_started)
         flags |= JOBQ__REPORT_WORKING;
     if (atomic_load(&control_block->stop_reason) == JOBQ__STOP_STORE_FAILURES)
         flags |= JOBQ__REPORT_NO_STORE;
@@ -55,6 +61,8 @@ void jobq__master_report(jobq__master *master)
     if (flags == master->reported_flags &&
         master->now_ms - master->reported_ms < JOBQ__IDLE_TICK_MS)
         return;
+    /* seen_mark identifies the restart requests so far, which the next master must not obey
+     * again. */
     if (!jobq__channel_report(master->worker, flags,
                               jobq__shared_mark_get(&control_block->seen_mark)))
         return;

@@ -1,10 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Supervision by the master, the parent process of a pool: reacts to signals, escalates a shutdown
- * after the shutdown timeout (the option `drain`), and makes the children exit.
+ * Supervision by the master, the parent process of a pool: reacts to signals, enforces time limits,
+ * and makes the children exit. A shutdown has these stages:
  *
- * Each child has a slot in shared memory, with a "run entry" for each running job (ipc/shm.h). The
- * dispatcher process sets `dispatcher_done` once it has stored all job outcomes.
+ * - Drain: no new jobs start, and the running ones finish.
+ * - Hard stop, only after a second signal or the shutdown timeout (the option `drain`): the running
+ *   jobs are interrupted.
+ * - The dispatcher (the process that fetches and acknowledges jobs) sets `dispatcher_done` once it
+ *   has stored all outcomes. The master then asks the children to exit, and kills the slow ones.
+ *
+ * Each child has a slot in shared memory, with a `run` entry for each running job (ipc/shm.h). A
+ * `delivery` describes a reserved job. A master is `supervised` if a process above it restarts the
+ * pool and relays signals to it (pools/supervisor.h).
  */
 #include <signal.h>
 
@@ -26,16 +33,21 @@ static uint32_t count_running(const jobq__master *master)
     return n;
 }
 
-static void request_stop(jobq__master *master, int signal_number, int *count)
+/* Handles a stop signal. *stop_count counts those that came the same way: directly, or through the
+ * supervisor. A service manager may signal both processes, which must not count as a second
+ * signal. */
+static void request_stop(jobq__master *master, int signal_number, int *stop_count)
 {
     jobq__control_block_stop_by_signal(master->control_block, signal_number,
-                                       /* is_first */ (*count)++ == 0);
+                                       /* is_first */ (*stop_count)++ == 0);
     jobq__master_wake_dispatcher(master);
     jobq__master_wake_by(master, master->now_ms);
-    if (master->stop_signals + master->passed_stop_signals == 1)
+    if (master->direct_stop_signals + master->relayed_stop_signals == 1)
         jobq__logger_draining(master->logger, count_running(master));
 }
 
+/* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
+ * returns true. */
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
 {
     jobq__atomic_u32 *causes = &master->control_block->paused;
@@ -70,24 +82,25 @@ static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t 
     return NULL;
 }
 
-static bool log_run(const jobq__master *master, uint32_t i, const jobq__run *run)
+/* Logs the job in a run entry of child i. Returns false if the entry has no job. */
+static bool log_running_job(const jobq__master *master, uint32_t i, const jobq__run *run)
 {
     const uint64_t delivery_number = atomic_load(&run->delivery_number);
     const jobq__delivery *delivery =
         delivery_number ? find_delivery(master, i, delivery_number) : NULL;
-    const long long ran = (long long)atomic_load(&jobq__master_slot(master, i)->jobs_run);
+    const long long jobs_run = (long long)atomic_load(&jobq__master_slot(master, i)->jobs_run);
     char limit[48] = "no timeout";
 
-    if (delivery && delivery->policy.timeout_ms)
+    if (!delivery)
+        return false;
+    if (delivery->policy.timeout_ms)
         jobq__format(limit, sizeof(limit), "timeout %.1f s",
                      (double)delivery->policy.timeout_ms / 1000);
-    if (delivery)
-        jobq__logger_info(
-            master->logger, "child %d: running %.*s %s for %.1f s, %s; %lld job%s so far",
-            (int)master->children[i].pid, (int)delivery->name_n, delivery->name, delivery->id,
-            (double)(master->now_ms - atomic_load(&run->started_ms)) / 1000, limit, ran,
-            jobq__plural(ran));
-    return delivery != NULL;
+    jobq__logger_info(master->logger, "child %d: running %.*s %s for %.1f s, %s; %lld job%s so far",
+                      (int)master->children[i].pid, (int)delivery->name_n, delivery->name,
+                      delivery->id, (double)(master->now_ms - atomic_load(&run->started_ms)) / 1000,
+                      limit, jobs_run, jobq__plural(jobs_run));
+    return true;
 }
 
 static const char *describe_child_without_job(const jobq__slot *slot)
@@ -102,15 +115,15 @@ static const char *describe_child_without_job(const jobq__slot *slot)
 static void log_child(const jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);
-    const long long ran = (long long)atomic_load(&slot->jobs_run);
+    const long long jobs_run = (long long)atomic_load(&slot->jobs_run);
     const int pid = (int)master->children[i].pid;
-    bool runs = false;
+    bool has_job = false;
 
     for (uint32_t k = 0; k < slot->concurrency; k++)
-        runs |= log_run(master, i, jobq__slot_run(slot, k));
-    if (!runs)
+        has_job |= log_running_job(master, i, jobq__slot_run(slot, k));
+    if (!has_job)
         jobq__logger_info(master->logger, "child %d: %s; %lld job%s so far", pid,
-                          describe_child_without_job(slot), ran, jobq__plural(ran));
+                          describe_child_without_job(slot), jobs_run, jobq__plural(jobs_run));
 }
 
 static const char *describe_readiness(const jobq__control_block *control_block)
@@ -134,13 +147,13 @@ static const char *describe_readiness(const jobq__control_block *control_block)
 static void log_status(const jobq__master *master)
 {
     const uint32_t assigned = atomic_load(&master->control_block->assigned);
-    const long long ran = (long long)atomic_load(&master->control_block->jobs_run);
+    const long long jobs_run = (long long)atomic_load(&master->control_block->jobs_run);
 
     if (atomic_load(&master->control_block->dispatcher_done))
         return;
     jobq__logger_info(master->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
                       (int)master->dispatcher, describe_readiness(master->control_block), assigned,
-                      jobq__plural(assigned), ran, jobq__plural(ran));
+                      jobq__plural(assigned), jobs_run, jobq__plural(jobs_run));
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)
             log_child(master, i);
@@ -178,9 +191,9 @@ void jobq__master_handle_signals(jobq__master *master)
     int signal_number;
 
     while ((signal_number = jobq__signals_next()) != 0)
-        handle_signal(master, signal_number, &master->stop_signals);
+        handle_signal(master, signal_number, &master->direct_stop_signals);
     while (master->supervised && (signal_number = jobq__channel_next_signal()) != 0)
-        handle_signal(master, signal_number, &master->passed_stop_signals);
+        handle_signal(master, signal_number, &master->relayed_stop_signals);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -196,7 +209,7 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
 }
 
 /* Requests a replacement shortly before the child reaches recycle_time. */
-static void check_age(jobq__master *master, uint32_t i)
+static void request_replacement_if_old(jobq__master *master, uint32_t i)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
     const int64_t lead_ms = jobq__min(max_ms / 4, RECYCLE_LEAD_MS);
@@ -210,9 +223,10 @@ static void check_age(jobq__master *master, uint32_t i)
         atomic_store(&jobq__master_slot(master, i)->recycle_due, 1);
 }
 
-/* Escalates to a hard stop when the shutdown timeout (the option `drain`) has expired. A rolling
- * restart makes nobody wait for the running jobs, so the timeout starts only at a stop request. */
-static void check_drain_timeout(jobq__master *master)
+/* Escalates to a hard stop when the shutdown timeout has expired. In a rolling restart a new pool
+ * is already serving the queues, so the old jobs may take as long as they need. The timeout then
+ * starts only if the worker is also told to stop. */
+static void enforce_drain_timeout(jobq__master *master)
 {
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;
     const uint32_t stop = atomic_load(&master->control_block->stop);
@@ -237,13 +251,13 @@ void jobq__master_enforce_limits(jobq__master *master)
 {
     bool hard_stop;
 
-    check_drain_timeout(master);
+    enforce_drain_timeout(master);
     hard_stop = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
     for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
         if (!master->children[i].pid)
             continue;
         jobq__master_enforce_timeouts(master, i, hard_stop);
-        check_age(master, i);
+        request_replacement_if_old(master, i);
     }
 }
 
@@ -274,6 +288,8 @@ static void limit_exit_time(jobq__master *master, uint32_t i)
     int64_t since_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
     const bool exiting = since_ms != 0;
 
+    /* The time counts from when the child began to exit or was asked to, whichever came first. Each
+     * is 0 if it has not happened. */
     if (!exiting || (master->exit_requested_ms && master->exit_requested_ms < since_ms))
         since_ms = master->exit_requested_ms;
     if (!since_ms || !master->children[i].pid || master->children[i].killed)

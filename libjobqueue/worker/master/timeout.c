@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the master (the supervising process): enforces the timeouts of the children's jobs. A child
- * describes each running job in a "run entry" of its shared-memory slot, under a delivery number
- * (one reservation of a job). In a worker without children, see set_timer() in inline/job.c.
+ * In the master (the supervising process): enforces the timeouts of the children's jobs. For a
+ * worker without children, see inline/job.c.
  *
- * A job is interrupted with SIGURG after its timeout, in a hard stop (a shutdown that does not wait
- * for jobs), or after a cancellation with the option `hard`, for which the slot has a flag (mark).
- * The child is killed if the handler does not receive the interrupt within min(1 s, timeout_grace),
- * or is still running timeout_grace after receiving it. It is killed without an interrupt if it
- * exceeds max_memory.
+ * The master interrupts a job with SIGURG when:
+ * - its timeout has expired;
+ * - the worker shuts down without waiting for jobs (`hard_stop`); or
+ * - it was cancelled with the option `hard` (`hard_cancelled`).
+ *
+ * The signal is repeated until the child confirms that the handler has received the interrupt. The
+ * child is killed if that takes longer than min(1 s, timeout_grace), or if the handler is still
+ * running timeout_grace later. It is killed without an interrupt if it exceeds max_memory.
+ *
+ * A child describes each running job in a `run` entry of its slot, its area of shared memory. A job
+ * is identified by its delivery number (0 = none). interrupt_sent_to and interrupt_received_by hold
+ * such numbers, so that an earlier job's interrupt is not mistaken for the current one's.
  */
 #include "worker/master/timeout.h"
 
@@ -110,7 +116,9 @@ static void kill_with_trace(jobq__master *master, uint32_t i)
     kill(process->pid, JOBQ__TRACE_SIGNAL);
 }
 
-/* Checks again just before the kill, because the job may have finished in the meantime. */
+/* Kills child i because of one job. The job and the JOBQ__KILL_* `kind` are written to the slot
+ * first, so that the death is attributed to them. They are withdrawn, and the child is spared, if
+ * the job has finished in the meantime. */
 static void kill_for_job(jobq__master *master, uint32_t i, const jobq__run *run,
                          const jobq__timeout_input *input, uint32_t kind)
 {
@@ -139,6 +147,7 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
     jobq__master_wake_by(master, decision.next_ms);
     switch (decision.action) {
     case JOBQ__TIMEOUT_INTERRUPT:
+        /* A shutdown that interrupts a job changes the worker's exit code. */
         if (hard_stop && decision.kind == JOBQ_INTERRUPT_STOP)
             jobq__control_block_set_interrupted(master->control_block);
         interrupt_child(master, i, run, &input, decision.kind);
@@ -154,6 +163,8 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
     }
 }
 
+/* Kills child i if it exceeds max_memory while it runs jobs. The oldest of them is held
+ * responsible. */
 static void enforce_max_memory(jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);

@@ -2,7 +2,7 @@
  *
  * Decides when the master (the supervising process) interrupts or kills a running job. The decision
  * is a pure function of a snapshot of the child's shared memory (its slot). A job is identified by
- * its delivery number, and grace_ms is the option timeout_grace.
+ * its delivery number, a serial number that it gets when it is sent to a child.
  */
 #ifndef JOBQ_WORKER_MASTER_TIMEOUT_H
 #define JOBQ_WORKER_MASTER_TIMEOUT_H
@@ -13,21 +13,22 @@
 enum { JOBQ__INTERRUPT_LIMIT_MS = 1000 };
 
 typedef struct {
-    uint64_t running_delivery; /* 0 = none */
-    int64_t deadline_ms, grace_ms;
+    uint64_t running_delivery;  /* 0 = none */
+    int64_t deadline_ms;        /* when the job times out; 0 = never */
+    int64_t grace_ms;           /* how long it may run on after an interrupt (timeout_grace) */
     uint64_t interrupt_sent_to; /* the delivery that was last sent an interrupt */
     uint32_t interrupt_kind;    /* JOBQ_INTERRUPT_* */
     int64_t interrupt_sent_ms;
     uint64_t interrupt_received_by; /* the delivery that last received one */
     int64_t interrupt_received_ms;
-    bool hard_cancelled; /* the job was cancelled with the option `hard` */
+    bool hard_cancelled; /* it was cancelled with the option `hard`, which interrupts it */
 } jobq__timeout_input;
 
 enum {
     JOBQ__TIMEOUT_WAIT,      /* nothing to do */
     JOBQ__TIMEOUT_INTERRUPT, /* send an interrupt; kind is JOBQ_INTERRUPT_* */
-    JOBQ__TIMEOUT_REPEAT,    /* repeat the signal */
-    JOBQ__TIMEOUT_KILL       /* kind JOBQ__KILL_* */
+    JOBQ__TIMEOUT_REPEAT,    /* send the signal again, as the handler has not received it */
+    JOBQ__TIMEOUT_KILL       /* kill the child; kind is JOBQ__KILL_* */
 };
 
 typedef struct {

@@ -40,9 +40,10 @@ static struct {
     char pool[JOBQ__POOL_NAME_SIZE];
 } channel;
 
-/* Returns the pool's name, or NULL. Programs that the application starts while it loads inherit the
- * variable, but have another parent. */
-static const char *read_variable(int64_t fields[FIELDS])
+/* Fills `fields` from the environment variable and returns the pool's name. Returns NULL if the
+ * variable is missing or is meant for another process: programs that the application starts while
+ * it loads inherit it, but their parent is not the supervisor. */
+static const char *parse_environment(int64_t fields[FIELDS])
 {
     char *value = getenv(JOBQ__CHANNEL_VARIABLE);
 
@@ -55,14 +56,16 @@ void jobq__channel_adopt_instance(void)
 {
     int64_t fields[FIELDS];
 
-    if (read_variable(fields))
+    if (parse_environment(fields))
         jobq__id_set_instance((uint32_t)fields[FIELD_INSTANCE]);
 }
 
+/* Returns the name of this process's pool, or NULL if its parent is not a supervisor. The first
+ * call moves the variable's contents into `channel`. */
 const char *jobq__channel_open(void)
 {
     int64_t fields[FIELDS];
-    const char *pool = read_variable(fields);
+    const char *pool = parse_environment(fields);
 
     if (pool) {
         jobq__channel_adopt_instance();
@@ -77,21 +80,22 @@ const char *jobq__channel_open(void)
     return channel.supervisor && channel.supervisor == getppid() ? channel.pool : NULL;
 }
 
-/* One call of send(), so that the lines of several processes are not mixed. The application may
- * have closed the socket and opened another file under the same number. */
-static bool send_line(const char *keyword, const char *text, size_t n, int flags)
+/* Sends "KEYWORD TEXT" and returns whether that succeeded. It uses a single send(), so that the
+ * lines of several processes are not mixed. It first verifies the descriptor, because the
+ * application may have closed the socket and opened another file under the same number. */
+static bool send_line(const char *keyword, const char *text, size_t n, int send_flags)
 {
     char line[JOBQ__CHANNEL_LINE_SIZE];
     const int length = jobq__format(line, sizeof(line), "%s %.*s\n", keyword, (int)n, text);
 
     if (length >= (int)sizeof(line) || !jobq__fd_is(channel.fd, &channel.identity) ||
-        send(channel.fd, line, (size_t)length, MSG_NOSIGNAL | flags) != length)
+        send(channel.fd, line, (size_t)length, MSG_NOSIGNAL | send_flags) != length)
         return false;
     kill(channel.supervisor, SIGCHLD); /* only wakes it */
     return true;
 }
 
-static int report_unreachable(void)
+static int unreachable_error(void)
 {
     return jobq__error_set(JOBQ_EIO, "the worker cannot reach its supervisor: the application has "
                                      "closed inherited descriptors");
@@ -99,9 +103,10 @@ static int report_unreachable(void)
 
 int jobq__channel_send(const char *keyword, const char *text, size_t n)
 {
-    return send_line(keyword, text, n, /* flags */ 0) ? 0 : report_unreachable();
+    return send_line(keyword, text, n, /* flags */ 0) ? 0 : unreachable_error();
 }
 
+/* Reports the JOBQ__REPORT_* `flags`, plus those that follow from the worker's options. */
 static bool send_report(const jobq_worker *worker, int flags, jobq_restart_mark seen,
                         int send_flags)
 {
@@ -121,15 +126,18 @@ static bool send_report(const jobq_worker *worker, int flags, jobq_restart_mark 
     return send_line("report", text, (size_t)n, send_flags);
 }
 
+/* Tells the supervisor that the application has loaded and the worker is starting. */
 int jobq__channel_join(jobq_worker *worker)
 {
-    /* A restart request that came while the application was loading may concern newer code. */
+    /* Continue from the previous process's mark. A restart that was requested while the application
+     * was loading is then obeyed, as it must be, because the loaded code may already be
+     * outdated. */
     if (channel.seen.generation != JOBQ__RESTART_MARK_UNKNOWN)
         worker->restart_mark = channel.seen;
     jobq__os_kill_on_parent_exit();
     return send_report(worker, /* flags */ 0, worker->restart_mark, /* send_flags */ 0)
                ? 0
-               : report_unreachable();
+               : unreachable_error();
 }
 
 bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
@@ -137,6 +145,7 @@ bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mar
     return send_report(worker, flags, seen, MSG_DONTWAIT);
 }
 
+/* If an operator has stopped the worker, tells the supervisor not to start it again (FINITE). */
 void jobq__channel_leave(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;

@@ -8,7 +8,8 @@
  *   command again for each pool, and gets JOBQ_POOLS_ENDED when all have exited.
  * - A process that the supervisor started gets JOBQ_POOLS_SELECTED and the index of its pool, and
  *   goes on to run that worker.
- * - So does a child of that worker that loads the application itself (preload=false).
+ * - So does a child of that worker that loads the application itself (preload=false). Such a child
+ *   is called "spawned".
  *
  * A single worker with --reload or rolling_restart also needs a supervisor. It runs as the
  * "unnamed" pool.
@@ -64,7 +65,8 @@ int jobq_pool_check(const char *name, const char *const *queues, size_t count,
             return rc;
         while (strcmp(queues[first], queues[i]) != 0)
             first++;
-        distinct += first == i;
+        if (first == i) /* not a duplicate */
+            distinct++;
     }
     if (conf->s.processes == 0)
         return jobq__error_invalid("processes",
@@ -72,27 +74,29 @@ int jobq_pool_check(const char *name, const char *const *queues, size_t count,
     return jobq__worker_check_options(conf, distinct);
 }
 
-/* In a process that the supervisor has started: sends the configured pools. If they do not include
- * the pool of this process, it exits, and the supervisor starts those that are configured. */
-static int send_pools(const char *list, const char *pool, int *code_out)
+/* Tells the supervisor which pools are configured now. Returns JOBQ_POOLS_SELECTED if they include
+ * `pool`, for which this process was started. Otherwise it returns JOBQ_POOLS_ENDED with exit code
+ * 0, and the supervisor starts the configured pools instead. */
+static int send_pools(const char *name_list, const char *pool, int *code_out)
 {
-    const int rc = jobq__channel_send("pools", list, strlen(list));
+    const int rc = jobq__channel_send("pools", name_list, strlen(name_list));
 
     *code_out = 0;
     if (rc < 0)
         return rc;
-    return jobq__str_list_contains(list, pool, strlen(pool)) ? JOBQ_POOLS_SELECTED
-                                                             : JOBQ_POOLS_ENDED;
+    return jobq__str_list_contains(name_list, pool, strlen(pool)) ? JOBQ_POOLS_SELECTED
+                                                                  : JOBQ_POOLS_ENDED;
 }
 
-static int supervise(const char *list, bool rolling, int *code_out)
+static int supervise(const char *name_list, bool rolling, int *code_out)
 {
-    const int rc = jobq__supervisor_run(list, rolling, /* files */ NULL, code_out);
+    const int rc = jobq__supervisor_run(name_list, rolling, /* files */ NULL, code_out);
 
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
 
-static int join_names(const char *const *names, size_t count, char list[LIST_SIZE])
+/* Validates the names and joins them with spaces. */
+static int join_names(const char *const *names, size_t count, char name_list[LIST_SIZE])
 {
     int n = 0;
 
@@ -104,11 +108,13 @@ static int join_names(const char *const *names, size_t count, char list[LIST_SIZ
 
         if (rc < 0)
             return rc;
-        n += jobq__format(list + n, (size_t)(LIST_SIZE - n), "%s%s", i ? " " : "", names[i]);
+        n += jobq__format(name_list + n, (size_t)(LIST_SIZE - n), "%s%s", i ? " " : "", names[i]);
     }
     return 0;
 }
 
+/* Makes `pool` the pool of this process and of its children. Returns JOBQ_POOLS_SELECTED and its
+ * index in `names`, or an error code. */
 static int select_pool(const char *const *names, size_t count, const char *pool, int *index_out)
 {
     for (size_t i = 0; pool && i < count; i++) {
@@ -122,24 +128,28 @@ static int select_pool(const char *const *names, size_t count, const char *pool,
                                               "are configured now: restart the worker");
 }
 
+/* *result_out is the pool's index with JOBQ_POOLS_SELECTED, and the exit code with
+ * JOBQ_POOLS_ENDED. */
 int jobq_pools_start(const char *const *names, size_t count, int *result_out)
 {
     const char *pool = jobq__channel_open();
-    char list[LIST_SIZE] = "";
+    char name_list[LIST_SIZE] = "";
     int rc;
 
     jobq__error_clear();
-    rc = join_names(names, count, list);
+    rc = join_names(names, count, name_list);
     if (rc < 0)
         return rc;
     if (jobq_worker_is_spawned())
         return select_pool(names, count, getenv(pool_variable), result_out);
     if (!pool)
-        return supervise(list, /* rolling */ false, result_out);
-    rc = send_pools(list, pool, result_out);
+        return supervise(name_list, /* rolling */ false, result_out);
+    rc = send_pools(name_list, pool, result_out);
     return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, pool, result_out) : rc;
 }
 
+/* Implements --reload. The process that the user started becomes a supervisor that watches `paths`.
+ * The processes below it get JOBQ_POOLS_SELECTED, and go on to run the worker. */
 int jobq_pools_watch(const char *const *paths, size_t count, const char *const *ignored,
                      size_t ignored_count, int *code_out)
 {
@@ -162,6 +172,8 @@ bool jobq__pools_is_watched(void)
     return is_watched;
 }
 
+/* Called before any worker starts. Returns JOBQ_POOLS_SELECTED if this process is to run it. With
+ * rolling_restart and no supervisor yet, this process becomes the supervisor instead. */
 int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
 {
     const char *pool = jobq__channel_open();
@@ -177,6 +189,8 @@ int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
     return supervise(JOBQ__UNNAMED_POOL, /* rolling */ true, code_out);
 }
 
+/* Predicts, before the application loads, whether this process will run a worker: either the
+ * library has started it, or its command line contains "jobqueue work" or "jobqueue:work". */
 bool jobq_process_is_worker(void)
 {
     char **words = jobq__launch_arguments();

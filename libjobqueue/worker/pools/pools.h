@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a process supervises pools or runs one of them.
+ * Decides whether a process runs a worker itself, or becomes the supervisor that starts and
+ * restarts worker processes (supervisor.h).
  */
 #ifndef JOBQ_WORKER_POOLS_POOLS_H
 #define JOBQ_WORKER_POOLS_POOLS_H
 
 #include <jobqueue/sys/pools.h>
 
-/* Like jobq_pools_start, for a worker that is about to start. It returns JOBQ_POOLS_SELECTED at
- * once if the worker needs no supervisor, or if jobq_pools_start has selected its pool. */
+/* Call this before a worker starts. A worker that has the option rolling_restart but no supervisor
+ * becomes one, and runs its own command as a single "unnamed" pool. Returns an error code, or:
+ * - JOBQ_POOLS_SELECTED: run the worker in this process.
+ * - JOBQ_POOLS_ENDED: nothing is left to do, so exit with *code_out. */
 int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out);
-/* Whether jobq_pools_watch has started this process. */
+/* Whether this process runs under --reload, so that a supervisor watches its source files. */
 bool jobq__pools_is_watched(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Notices that a deployment has switched a symbolic link to another release, such as /app/current
- * from /app/releases/41 to /app/releases/42. The supervisor and the master need to know, because
+ * from /app/releases/41 to /app/releases/42. Processes that start workers need to know, because
  * their working directory remains the old release.
  *
  * jobq__release_init records the paths that lead to the working directory through a link. The
@@ -22,6 +22,8 @@
 #include "util/launch.h"
 #include "util/str.h"
 
+/* Whether the working directory is known by its original path, with any links unresolved. That
+ * takes PWD, except in the root directory, which is never a release. */
 bool jobq__release_has_path(void)
 {
     return jobq__launch_pwd() || strcmp(jobq__launch_directory(), "/") == 0;
@@ -37,6 +39,7 @@ static bool pwd_has_link(void)
     return strcmp(jobq__release_directory(), jobq__launch_directory()) != 0;
 }
 
+/* Appends `link` + `rest` to the list, whose entries each end with a NUL. */
 static void add_path(jobq__release *release, const char *link, const char *rest)
 {
     jobq__buf_adds(&release->paths, link);
@@ -62,10 +65,12 @@ static void find_links(jobq__release *release, const char *parent)
     closedir(entries);
 }
 
-/* If PWD contains no link, there may still be one, because a shell script sets PWD to the resolved
- * directory. Deployment tools keep their link in a directory above the releases, so those are
- * searched. A link found that way is only watched. No worker is started through it, since the
- * service may be meant to stay in its directory. */
+/* Records the paths to watch. If PWD contains a link, it is the only one.
+ *
+ * Otherwise a link may still exist, because a shell script can set PWD to the resolved directory.
+ * Deployment tools keep their link above the releases, so each ancestor directory is searched. A
+ * link found that way is only watched. No worker is started through it, since the service may be
+ * meant to stay in its directory. */
 void jobq__release_init(jobq__release *release)
 {
     const char *directory = jobq__launch_directory();
@@ -105,6 +110,8 @@ static bool command_line_refers_to(const char *directory)
     char **words = jobq__launch_command(&word);
     bool found = false;
 
+    /* `word` is first the program, and then each argument, which may have the form
+     * --option=PATH. */
     for (size_t i = 1; words && word && !found; word = words[i++]) {
         const char *value = strchr(word, '=');
 
@@ -115,6 +122,9 @@ static bool command_line_refers_to(const char *directory)
     return found;
 }
 
+/* Whether there is a new release that executing the command again would not start. If PWD contains
+ * the link, that happens only when the command line names the old directory. Otherwise it happens
+ * whenever a link was switched or the directory was deleted. */
 bool jobq__release_is_unreachable(const jobq__release *release)
 {
     if (pwd_has_link())

@@ -22,7 +22,7 @@
 #include "worker/common/spawn.h"
 #include "worker/pools/release.h"
 
-static void send_signal(const jobq__subprocess *process, int signal_number)
+static void write_signal_byte(const jobq__subprocess *process, int signal_number)
 {
     const char byte = (char)signal_number;
 
@@ -37,11 +37,13 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool pau
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     process->fd = ends[0];
+    /* This environment variable tells the process its socket, its parent, the restart requests to
+     * ignore, the stable part of its worker id, and its pool. */
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
                  ends[1], (int)getpid(), (long long)process->seen.generation,
                  (long long)process->seen.control_version, (unsigned)process->instance, pool);
     if (paused)
-        send_signal(process, SIGUSR2);
+        write_signal_byte(process, SIGUSR2); /* the worker reads this before its first job */
     process->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
     close(ends[1]);
     if (process->pid < 0)
@@ -88,11 +90,15 @@ bool jobq__is_stop_signal(int signal_number)
     return signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT;
 }
 
-/* A master reports its start before it reads the socket. If there is no report after the signal was
- * written, the process will therefore never take a job, and can be killed. */
+/* Passes a signal on. A process that is still loading (it has reported no flags) is killed instead
+ * if the signal would stop it.
+ *
+ * That cannot hit a running job. A worker sends its first report, then reads the socket, and only
+ * then takes jobs. So if it has not reported after the byte was written, it will see the byte
+ * before it takes any. */
 void jobq__subprocess_signal(jobq__subprocess *process, int signal_number)
 {
-    send_signal(process, signal_number);
+    write_signal_byte(process, signal_number);
     jobq__subprocess_read(process);
     if (process->flags & JOBQ__REPORT_INLINE) {
         /* A worker without children does not read the socket. SIGQUIT replaces SIGHUP, which it

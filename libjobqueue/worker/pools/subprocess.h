@@ -9,27 +9,30 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/watch.h"
 
+/* The caller sets `files`, `instance` and `seen` before it starts the process. */
 typedef struct {
     pid_t pid;
     int fd;                  /* the supervisor's end of the socket pair */
-    bool killed;             /* by the supervisor, while it was loading */
-    jobq__watch_list *files; /* receives the files that it has loaded; set by the caller */
-    uint32_t instance;       /* of its worker id (core/job/id.h); set by the caller */
-    /* What it has sent. */
-    int64_t flags;          /* JOBQ__REPORT_*; 0 while it is loading */
-    jobq_restart_mark seen; /* set by the caller: the restart requests that it must ignore */
+    bool killed;             /* by the supervisor, while the application was still loading */
+    jobq__watch_list *files; /* receives the paths that the process loads (--reload), or NULL */
+    uint32_t instance;       /* the part of the worker id that stays the same across restarts */
+
+    /* Updated from the messages of the process: */
+    int64_t flags;          /* JOBQ__REPORT_*; 0 until the application has loaded */
+    jobq_restart_mark seen; /* identifies the restart requests that the pool has already seen */
     int64_t reported_ms;
-    char pools[JOBQ__CHANNEL_LINE_SIZE]; /* names separated by spaces, or empty */
+    char pools[JOBQ__CHANNEL_LINE_SIZE]; /* the configured names, separated by spaces, or empty */
 } jobq__subprocess;
 
-/* Executes the command line in the release directory. Returns 0 or JOBQ_EIO. The caller closes
- * process->fd after reaping the process. */
+/* Executes this program's command line again to run `pool`. Returns 0 or JOBQ_EIO. The caller
+ * closes process->fd after reaping the process. */
 int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused);
-/* Reads everything that it has sent. */
+/* Reads the pending messages of the process into its fields, without blocking. */
 void jobq__subprocess_read(jobq__subprocess *process);
-/* Passes a signal on. A signal that ends a worker kills one that is still loading. */
+/* Passes a signal on. If the process is still loading the application, SIGHUP or a stop signal
+ * kills it instead. */
 void jobq__subprocess_signal(jobq__subprocess *process, int signal_number);
 
-bool jobq__is_stop_signal(int signal_number);
+bool jobq__is_stop_signal(int signal_number); /* SIGTERM, SIGINT or SIGQUIT */
 
 #endif

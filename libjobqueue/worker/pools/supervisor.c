@@ -9,6 +9,10 @@
  *
  * A pool has at most one current process. Those that it has replaced in a rolling restart may still
  * be finishing jobs. The "unnamed" pool is a single worker that has no configured name.
+ *
+ * To a worker, SIGHUP means "finish the running jobs and exit for a restart". The service manager
+ * is whatever has started this command, such as systemd. A release is the directory of one
+ * deployment, usually reached through a symbolic link (release.h).
  */
 #include "worker/pools/supervisor.h"
 
@@ -33,13 +37,16 @@ enum {
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 8000,
     STABLE_MS = 30000,     /* a failure after running for so long begins a new backoff */
-    MIN_SILENCE_MS = 3000, /* a master that has not reported for so long may be hung */
+    MIN_SILENCE_MS = 3000, /* a worker that has not reported for so long may be hung */
     LABEL_SIZE = JOBQ__POOL_NAME_SIZE + 8,
     EXIT_USAGE = 2,
     NO_EXIT_CODE = -1,
     SIGNAL_EXIT_BASE = 128
 };
-#define AT_NEXT_RESTART INT64_MAX /* a value of start_at_ms */
+
+/* Special values of start_at_ms. */
+#define NOT_SCHEDULED 0
+#define AT_NEXT_RESTART INT64_MAX /* the pool waits for restart_all(), as after a file change */
 
 typedef struct pool_process {
     struct pool_process *next;
@@ -55,12 +62,15 @@ typedef struct pool_state {
     char name[JOBQ__POOL_NAME_SIZE]; /* empty = unused entry */
     char label[LABEL_SIZE];          /* for messages */
     pool_process *current;
-    int64_t start_at_ms; /* of the next process, 0 = none */
-    int64_t retry_ms;    /* the latest backoff */
-    int code; /* of its last process; NO_EXIT_CODE while one runs or after a restart request */
+    int64_t start_at_ms; /* when its next process starts */
+    int64_t backoff_ms;  /* the latest backoff */
+    /* Of its last process. NO_EXIT_CODE while one runs or after a restart request. */
+    int exit_code;
     jobq_restart_mark seen; /* the restart requests that its next process must ignore */
-    uint32_t instance;      /* of its worker ids, so that a pause also holds for its next process */
-    bool starting;          /* part of the start-up, and it has not been able to run jobs yet */
+    /* A part of the worker id that all its processes share, so that a paused worker stays paused
+     * after a restart. */
+    uint32_t instance;
+    bool in_first_startup; /* it was started with the command, and has not become ready yet */
 } pool_state;
 
 typedef struct {
@@ -70,16 +80,17 @@ typedef struct {
     jobq__notifier notifier;
     jobq__release release;
     int64_t now_ms;
-    int64_t started;     /* the number of processes started so far */
-    int64_t list_number; /* the `number` of the process that sent the current list of pools */
-    bool rolling;        /* a pool has the option rolling_restart */
+    int64_t start_count;      /* the number of processes started so far */
+    int64_t pool_list_sender; /* the `number` of the process that sent the current list of pools */
+    bool rolling;             /* a pool has the option rolling_restart */
     bool paused, stopping;
-    bool sent_own_stop; /* the pools have had a SIGTERM that this process did not receive */
-    int code;
+    bool skip_next_stop_signal; /* set by fail_command(); see stop_all() */
+    int exit_code;              /* of the command */
+
     /* --reload */
-    jobq__watch_list *files;
+    jobq__watch_list *files; /* NULL without --reload */
     int64_t poll_at_ms;
-    bool files_changed;
+    bool reload_pending; /* the previous poll found a change */
 } supervisor_state;
 
 static bool is_unnamed(const pool_state *pool)
@@ -87,14 +98,15 @@ static bool is_unnamed(const pool_state *pool)
     return strcmp(pool->name, JOBQ__UNNAMED_POOL) == 0;
 }
 
-/* Leaves the pool's current process to finish, and sets when the next one starts. */
-static void set_next_start(pool_state *pool, int64_t at_ms)
+/* Sets when the pool's next process starts, and clears its exit code. Its current process, if any,
+ * no longer belongs to the pool, but is left to finish. */
+static void detach_and_schedule(pool_state *pool, int64_t at_ms)
 {
     if (pool->current)
         pool->current->pool = NULL;
     pool->current = NULL;
     pool->start_at_ms = at_ms;
-    pool->code = NO_EXIT_CODE;
+    pool->exit_code = NO_EXIT_CODE;
 }
 
 /* ---- signals and changed files --------------------------------------------------------------- */
@@ -105,6 +117,7 @@ static void signal_all(supervisor_state *supervisor, int signal_number)
         jobq__subprocess_signal(&process->subprocess, signal_number);
 }
 
+/* Asks the running pools to exit for a restart, and makes the waiting ones start now. */
 static void restart_all(supervisor_state *supervisor)
 {
     for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++) {
@@ -112,23 +125,24 @@ static void restart_all(supervisor_state *supervisor)
             pool->current->restarting = true;
             jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
         } else if (pool->start_at_ms) {
-            set_next_start(pool, supervisor->now_ms);
+            detach_and_schedule(pool, supervisor->now_ms);
         }
     }
 }
 
-/* After a failed start-up the pools have already been told to stop. The first stop signal is then
- * not passed on, because they would take it for a second one and interrupt their jobs. */
+/* Passes a stop signal on to all pools. If fail_command() has already sent them SIGTERM, one signal
+ * is skipped, because they would take it for a second one and interrupt their jobs. */
 static void stop_all(supervisor_state *supervisor, int signal_number)
 {
-    if (!supervisor->sent_own_stop)
+    if (!supervisor->skip_next_stop_signal)
         signal_all(supervisor, signal_number);
-    supervisor->sent_own_stop = false;
+    supervisor->skip_next_stop_signal = false;
     supervisor->stopping = true;
 }
 
-/* Leaves a restart to the service manager. Only that can follow any link to a new release, and run
- * a script that precedes the command. */
+/* Ends the command after the running jobs, so that the service manager starts it again. Unlike this
+ * process, the service manager can always find the new release, and also reruns any wrapper
+ * script. */
 static void exit_for_restart(supervisor_state *supervisor, const char *cause)
 {
     jobq__logger_note(supervisor->logger, "%s: exiting after the running jobs, to be started again",
@@ -164,8 +178,8 @@ static void handle_signal(supervisor_state *supervisor, int signal_number)
     }
 }
 
-/* Restarts only after a poll finds no further changes, because editors and checkouts write in
- * several steps. */
+/* Restarts the pools after a watched file has changed. It waits until a poll finds no further
+ * changes, because editors and checkouts write in several steps. */
 static void poll_files(supervisor_state *supervisor)
 {
     const char *path;
@@ -174,12 +188,12 @@ static void poll_files(supervisor_state *supervisor)
         return;
     supervisor->poll_at_ms = supervisor->now_ms + TICK_MS;
     path = jobq__watch_list_poll(supervisor->files);
-    if (path && !supervisor->files_changed)
+    if (path && !supervisor->reload_pending)
         jobq__logger_note(supervisor->logger, "%s has changed: restarting after the running jobs",
                           path);
-    else if (!path && supervisor->files_changed)
+    else if (!path && supervisor->reload_pending)
         restart_all(supervisor);
-    supervisor->files_changed = path != NULL;
+    supervisor->reload_pending = path != NULL;
 }
 
 /* ---- the set of pools ------------------------------------------------------------------------ */
@@ -192,7 +206,8 @@ static pool_state *find_pool(supervisor_state *supervisor, const char *name)
     return NULL;
 }
 
-static void remove_pools(supervisor_state *supervisor, const char *names)
+/* Stops and forgets the pools that are not in `names`, a list separated by spaces. */
+static void remove_unlisted_pools(supervisor_state *supervisor, const char *names)
 {
     for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++) {
         if (!pool->name[0] || jobq__str_list_contains(names, pool->name, strlen(pool->name)))
@@ -202,19 +217,19 @@ static void remove_pools(supervisor_state *supervisor, const char *names)
                               pool->label);
         if (pool->current)
             jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
-        set_next_start(pool, /* at_ms */ 0);
+        detach_and_schedule(pool, NOT_SCHEDULED);
         *pool = (pool_state){0};
     }
 }
 
-static void add_pools(supervisor_state *supervisor, const char *names)
+static void add_missing_pools(supervisor_state *supervisor, const char *names)
 {
     for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
         pool_state added = {.start_at_ms = supervisor->now_ms,
-                            .code = NO_EXIT_CODE,
+                            .exit_code = NO_EXIT_CODE,
                             .instance = (uint32_t)jobq__rng_u64(),
                             .seen = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
-                            .starting = supervisor->started == 0};
+                            .in_first_startup = supervisor->start_count == 0};
         pool_state *unused = find_pool(supervisor, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
@@ -228,7 +243,10 @@ static void add_pools(supervisor_state *supervisor, const char *names)
     }
 }
 
-/* Acts on a pool whose current process has obeyed a restart request. */
+/* Called when a pool's process has stopped taking jobs because of a restart request. If rolling
+ * restarts are off or impossible, the whole command exits. A pool with rolling_restart gets its
+ * next process at once. In the remaining cases, plan_restart() schedules it when the old one has
+ * exited. */
 static void handle_restart(supervisor_state *supervisor, pool_state *pool)
 {
     if (supervisor->stopping || supervisor->files)
@@ -236,21 +254,23 @@ static void handle_restart(supervisor_state *supervisor, pool_state *pool)
     if (!supervisor->rolling || !jobq__release_has_path())
         exit_for_restart(supervisor, "restart requested");
     else if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
-        set_next_start(pool, supervisor->now_ms);
+        detach_and_schedule(pool, supervisor->now_ms);
 }
 
-/* Acts on what a process has sent. */
-static void watch_process(supervisor_state *supervisor, pool_process *process)
+/* Reads what a process has sent, and applies it: the list of configured pools, and its own
+ * state. */
+static void handle_messages(supervisor_state *supervisor, pool_process *process)
 {
     const jobq__subprocess *subprocess = &process->subprocess;
 
     jobq__subprocess_read(&process->subprocess);
-    /* A process that started earlier may have read an older configuration. */
-    if (subprocess->pools[0] && process->number > supervisor->list_number &&
+    /* Only the newest process's list counts, because an earlier one may have read an older
+     * configuration. */
+    if (subprocess->pools[0] && process->number > supervisor->pool_list_sender &&
         !supervisor->stopping) {
-        supervisor->list_number = process->number;
-        remove_pools(supervisor, subprocess->pools);
-        add_pools(supervisor, subprocess->pools);
+        supervisor->pool_list_sender = process->number;
+        remove_unlisted_pools(supervisor, subprocess->pools);
+        add_missing_pools(supervisor, subprocess->pools);
     }
     if (subprocess->flags & JOBQ__REPORT_ROLLING)
         enable_rolling_restart(supervisor);
@@ -259,19 +279,20 @@ static void watch_process(supervisor_state *supervisor, pool_process *process)
         return;
     process->pool->seen = subprocess->seen;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
-        process->pool->starting = false;
+        process->pool->in_first_startup = false;
     if (subprocess->flags & JOBQ__REPORT_REPLACED)
         handle_restart(supervisor, process->pool);
 }
 
 /* ---- failures and exits ---------------------------------------------------------------------- */
 
-/* Whether the command ends with this pool's exit. An unnamed pool exits as a worker without a
- * supervisor does, so that the service manager decides what follows. That has to wait while its old
- * processes finish their jobs, and meanwhile it is started again as a named pool is. */
+/* Whether the command should now exit with this pool's exit code. That applies only to the unnamed
+ * pool: when a single worker exits, the service manager decides what follows, as it would without a
+ * supervisor. But while replaced processes are still finishing jobs, the command cannot exit, so
+ * the pool is restarted like a named one. */
 static bool ends_command(const supervisor_state *supervisor, const pool_state *pool)
 {
-    return is_unnamed(pool) && !supervisor->processes && pool->code != NO_EXIT_CODE;
+    return is_unnamed(pool) && !supervisor->processes && pool->exit_code != NO_EXIT_CODE;
 }
 
 static void fail_command(supervisor_state *supervisor, const pool_state *pool, const char *problem,
@@ -279,31 +300,33 @@ static void fail_command(supervisor_state *supervisor, const pool_state *pool, c
 {
     jobq__logger_error(supervisor->logger, "%s %s: %s; stopping all pools", pool->label, problem,
                        cause);
-    supervisor->code = code;
-    supervisor->stopping = supervisor->sent_own_stop = true;
+    supervisor->exit_code = code;
+    supervisor->stopping = supervisor->skip_next_stop_signal = true;
     signal_all(supervisor, SIGTERM);
 }
 
+/* Logs that a pool's process has failed or could not be started, and decides what follows. */
 static void handle_failure(supervisor_state *supervisor, pool_state *pool, const char *cause,
                            int code)
 {
-    const int64_t doubled_ms = pool->retry_ms ? 2 * pool->retry_ms : RETRY_FIRST_MS;
+    const int64_t doubled_ms = pool->backoff_ms ? 2 * pool->backoff_ms : RETRY_FIRST_MS;
 
-    pool->code = code;
-    /* A usage error at the first start is probably in the command line, and not in a file. */
-    if (supervisor->files && (code != EXIT_USAGE || supervisor->started > 1)) {
+    pool->exit_code = code;
+    /* With --reload, the next edit may fix the failure. The exception is a usage error of the very
+     * first process, which probably comes from the command line. */
+    if (supervisor->files && (code != EXIT_USAGE || supervisor->start_count > 1)) {
         jobq__logger_error(supervisor->logger, "%s: %s; waiting for a file change", pool->label,
                            cause);
-        set_next_start(pool, AT_NEXT_RESTART);
+        detach_and_schedule(pool, AT_NEXT_RESTART);
     } else if (ends_command(supervisor, pool)) {
         jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
-    } else if (pool->starting) {
+    } else if (pool->in_first_startup) {
         fail_command(supervisor, pool, "cannot start", cause, code);
     } else {
-        pool->retry_ms = jobq__min(doubled_ms, RETRY_MAX_MS);
-        pool->start_at_ms = supervisor->now_ms + pool->retry_ms;
+        pool->backoff_ms = jobq__min(doubled_ms, RETRY_MAX_MS);
+        pool->start_at_ms = supervisor->now_ms + pool->backoff_ms;
         jobq__logger_error(supervisor->logger, "%s: %s; starting it again in %d s", pool->label,
-                           cause, (int)(pool->retry_ms / 1000));
+                           cause, (int)(pool->backoff_ms / 1000));
     }
 }
 
@@ -311,35 +334,41 @@ static void handle_failure(supervisor_state *supervisor, pool_state *pool, const
 static void plan_restart(supervisor_state *supervisor, pool_state *pool,
                          const pool_process *process, int code)
 {
-    const int64_t flags = process->subprocess.flags; /* 0 if its worker never started */
+    const int64_t flags = process->subprocess.flags;
+    const bool worker_started = flags != 0;
     char cause[96];
 
     jobq__format(cause, sizeof(cause), "process %d exited with code %d%s",
-                 (int)process->subprocess.pid, code, flags ? "" : " before its worker started");
-    set_next_start(pool, /* at_ms */ 0);
-    if (flags && (code == 0 || supervisor->now_ms - process->started_ms >= STABLE_MS))
-        pool->retry_ms = 0;
+                 (int)process->subprocess.pid, code,
+                 worker_started ? "" : " before its worker started");
+    detach_and_schedule(pool, NOT_SCHEDULED);
+    if (worker_started && (code == 0 || supervisor->now_ms - process->started_ms >= STABLE_MS))
+        pool->backoff_ms = 0;
 
     if (process->restarting) {
         pool->start_at_ms = supervisor->now_ms;
     } else if (flags & JOBQ__REPORT_NO_STORE) {
         /* A new process would inherit this one's environment, which may hold an old password. */
         fail_command(supervisor, pool, "cannot use the store", cause, code);
-    } else if (!flags || (code != 0 && pool->starting)) {
+    } else if (!worker_started || (code != 0 && pool->in_first_startup)) {
         handle_failure(supervisor, pool, cause, code ? code : 1);
     } else if (flags & JOBQ__REPORT_FINITE) {
-        supervisor->code = supervisor->code ? supervisor->code : code;
-        pool->starting = false;
+        /* The worker was meant to end, as with --stop-when-empty, so it is not restarted. */
+        supervisor->exit_code = supervisor->exit_code ? supervisor->exit_code : code;
+        pool->in_first_startup = false;
         if (code != 0)
             jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
     } else if (code != 0) {
         handle_failure(supervisor, pool, cause, code);
     } else {
-        pool->code = 0;
+        /* A normal exit, as at max_jobs. The pool restarts, but at most once a second. */
+        pool->exit_code = 0;
         pool->start_at_ms = process->started_ms + RETRY_FIRST_MS;
     }
 }
 
+/* Handles the exit of any process. During a shutdown, the first failure becomes the command's exit
+ * code. Otherwise the failure of a process that was already replaced is only logged. */
 static void handle_exit(supervisor_state *supervisor, pool_process *process, int code)
 {
     if (process->pool && !supervisor->stopping) {
@@ -347,19 +376,21 @@ static void handle_exit(supervisor_state *supervisor, pool_process *process, int
         return;
     }
     if (process->pool)
-        set_next_start(process->pool, /* at_ms */ 0);
+        detach_and_schedule(process->pool, NOT_SCHEDULED);
+    /* A process that ended or was killed while it was still loading has not run any jobs. */
     if (code == 0 || !process->subprocess.flags || process->subprocess.killed)
         return;
     if (supervisor->stopping)
-        supervisor->code = supervisor->code ? supervisor->code : code;
+        supervisor->exit_code = supervisor->exit_code ? supervisor->exit_code : code;
     else
         jobq__logger_error(supervisor->logger, "%s: the old process %d exited with code %d",
                            process->label, (int)process->subprocess.pid, code);
 }
 
-/* A service manager may signal every process. A pool can then stop at this process's request before
- * its own signal arrives. That signal kills it, because only a running worker handles signals. */
-static int exit_code(const supervisor_state *supervisor, int status)
+/* Converts a wait status to an exit code, as a shell does. During a shutdown, death by a stop
+ * signal counts as success. A service manager may signal every process, and its signal can reach a
+ * worker that has already stopped cleanly and removed its signal handlers. */
+static int exit_code_from_status(const supervisor_state *supervisor, int status)
 {
     if (!WIFSIGNALED(status))
         return WEXITSTATUS(status);
@@ -382,8 +413,8 @@ static void reap(supervisor_state *supervisor)
         if (!process)
             continue;
         *link = process->next;
-        watch_process(supervisor, process);
-        handle_exit(supervisor, process, exit_code(supervisor, status));
+        handle_messages(supervisor, process);
+        handle_exit(supervisor, process, exit_code_from_status(supervisor, status));
         close(process->subprocess.fd);
         jobq__free(process);
     }
@@ -396,7 +427,7 @@ static void start_process(supervisor_state *supervisor, pool_state *pool)
     pool_process *process = jobq__zalloc(sizeof(*process));
     int rc;
 
-    set_next_start(pool, /* at_ms */ 0);
+    detach_and_schedule(pool, NOT_SCHEDULED);
     if (process) {
         process->subprocess = (jobq__subprocess){
             .files = supervisor->files, .seen = pool->seen, .instance = pool->instance};
@@ -411,18 +442,19 @@ static void start_process(supervisor_state *supervisor, pool_state *pool)
     }
 
     memcpy(process->label, pool->label, sizeof(process->label));
-    process->number = ++supervisor->started;
+    process->number = ++supervisor->start_count;
     process->started_ms = supervisor->now_ms;
     process->pool = pool;
     process->next = supervisor->processes;
     supervisor->processes = pool->current = process;
-    if (pool->starting || supervisor->files)
+    if (pool->in_first_startup || supervisor->files)
         return;
     jobq__logger_note(supervisor->logger, "starting %s as process %d, in %s", pool->label,
                       (int)process->subprocess.pid, jobq__release_directory());
 }
 
-/* Returns whether any pool is going to start later. */
+/* Starts the pools that are due, or ends the command if it cannot or should not start them. Returns
+ * whether any pool is going to start later. */
 static bool start_due_pools(supervisor_state *supervisor)
 {
     bool is_pending = false;
@@ -439,10 +471,10 @@ static bool start_due_pools(supervisor_state *supervisor)
         else if (is_due)
             start_process(supervisor, pool);
         if (ends_command(supervisor, pool)) {
-            supervisor->code = pool->code;
+            supervisor->exit_code = pool->exit_code;
             supervisor->stopping = true;
         }
-        is_pending |= pool->start_at_ms != 0;
+        is_pending |= pool->start_at_ms != NOT_SCHEDULED;
     }
     return is_pending && !supervisor->stopping;
 }
@@ -458,13 +490,15 @@ static bool is_hung(const supervisor_state *supervisor, const pool_process *proc
     return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.watchdog_ms;
 }
 
+/* Reports readiness (`registered`) once all pools have started. A hung pool stops the keep-alives
+ * for systemd's watchdog. */
 static void notify_systemd(supervisor_state *supervisor)
 {
     jobq__service_state state = {.registered = true, .stopping = supervisor->stopping};
 
     for (const pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX;
          pool++) {
-        state.registered &= !pool->starting;
+        state.registered &= !pool->in_first_startup;
         state.hung |= is_hung(supervisor, pool->current);
     }
     jobq__notify_report(&supervisor->notifier, state, supervisor->now_ms);
@@ -481,7 +515,7 @@ static void run_loop(supervisor_state *supervisor)
         poll_files(supervisor);
         reap(supervisor);
         for (pool_process *process = supervisor->processes; process; process = process->next)
-            watch_process(supervisor, process);
+            handle_messages(supervisor, process);
         is_pending = start_due_pools(supervisor);
         notify_systemd(supervisor);
         if (!supervisor->processes && !is_pending)
@@ -506,11 +540,11 @@ int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *file
         jobq__release_init(&supervisor.release);
         if (rolling)
             enable_rolling_restart(&supervisor);
-        add_pools(&supervisor, pools);
+        add_missing_pools(&supervisor, pools);
         run_loop(&supervisor);
         jobq__release_free(&supervisor.release);
         jobq__signals_restore();
-        *code_out = supervisor.code;
+        *code_out = supervisor.exit_code;
     }
     jobq__logger_free(supervisor.logger);
     return rc;

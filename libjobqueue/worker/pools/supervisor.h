@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor: a process that runs no jobs and never loads new code. It executes its own command
- * line once for each pool, passes signals on, and starts a pool again when it exits. At a restart
- * request it exits itself, unless the restart is a rolling one.
+ * The supervisor keeps one worker process running for each pool (a worker with its own queues and
+ * options). It runs no jobs and never loads new code. It executes its own command line once per
+ * pool, passes signals on, and starts a pool again when it exits. It is used for:
  *
- * Three features use it. Named pools are the general case. A worker with the
- * option rolling_restart is one unnamed pool. `work --reload` also starts as one unnamed
- * pool, and restarts when a file changes.
+ * - several named pools;
+ * - the option rolling_restart, with which a new worker starts while the old one finishes its jobs;
+ * - `work --reload`, which restarts the worker when a file changes.
+ *
+ * A single worker runs as a pool called JOBQ__UNNAMED_POOL. Without rolling_restart or --reload, a
+ * restart request makes the supervisor exit, so that the service manager starts it again.
  *
  * The supervisor knows only the names of the pools. Each process that it starts reads the
- * configuration itself, and sends the names in it (channel.h).
+ * configuration itself, and reports which pools it defines (channel.h).
  */
 #ifndef JOBQ_WORKER_POOLS_SUPERVISOR_H
 #define JOBQ_WORKER_POOLS_SUPERVISOR_H

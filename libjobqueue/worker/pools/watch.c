@@ -108,19 +108,23 @@ void jobq__watch_list_add_tree(jobq__watch_list *list, const char *path)
         add_contents(list, path);
 }
 
+/* Returns the first path that has changed since the last call, or NULL. It visits all files, so
+ * that the next call does not report the same changes. */
 const char *jobq__watch_list_poll(jobq__watch_list *list)
 {
     const char *changed = NULL;
-    file_state now;
+    file_state current;
 
     for (size_t i = 0; i < file_count(list); i++) {
         watched_file *file = file_at(list, i);
         const char *path = file->path; /* add_contents may move `file` */
-        const bool is_directory = S_ISDIR(stat_file(path, &now));
+        const bool is_directory = S_ISDIR(stat_file(path, &current));
 
-        if (memcmp(&now, &file->state, sizeof(now)) == 0)
+        if (memcmp(&current, &file->state, sizeof(current)) == 0)
             continue;
-        file->state = now;
+        file->state = current;
+        /* A directory counts as changed only if it has new files to watch, which are added here. An
+         * editor's temporary file therefore causes no restart. */
         if ((!is_directory || add_contents(list, path)) && !changed)
             changed = path;
     }
