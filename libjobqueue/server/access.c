@@ -51,7 +51,8 @@ bool jobq__access_has_token(const jobq__server *server, const char *authorizatio
     if (!authorization || strncasecmp(authorization, scheme, strlen(scheme)) != 0)
         return false;
     authorization += strlen(scheme);
-    /* Both tokens are padded, so the time reveals neither a matching prefix nor the length. */
+    /* Compare in constant time. Both tokens are padded with NUL bytes to the same size, so the time
+     * reveals neither a matching prefix nor the length. */
     memcpy(given, authorization, strnlen(authorization, sizeof(given)));
     for (size_t i = 0; i < sizeof(given); i++)
         difference |= (unsigned char)(given[i] ^ server->token[i]);
@@ -87,7 +88,7 @@ bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
     return true;
 }
 
-static bool is_listed(const jobq__server *server, const char *name)
+static bool is_in_allowed_hosts(const jobq__server *server, const char *name)
 {
     char allowed[JOBQ__HOST_MAX + 1];
     const char *port;
@@ -99,8 +100,9 @@ static bool is_listed(const jobq__server *server, const char *name)
     return false;
 }
 
-/* An attacker's DNS server cannot redefine an IP address or "localhost". */
-static bool is_own_name(const jobq__server *server, const char *name)
+/* Whether a host name is accepted without --allow-host. An attacker's DNS server cannot redefine an
+ * IP address, "localhost" or the name that the operator gave to --listen. */
+static bool is_safe_from_rebinding(const jobq__server *server, const char *name)
 {
     struct in6_addr address;
 
@@ -108,7 +110,8 @@ static bool is_own_name(const jobq__server *server, const char *name)
            inet_pton(AF_INET, name, &address) == 1 || inet_pton(AF_INET6, name, &address) == 1;
 }
 
-/* A reverse proxy may have replaced the Host header, so a listed name is accepted as well. */
+/* Whether the Origin header names this server. It normally equals the Host header. A reverse proxy
+ * may have replaced that, so a name from --allow-host is accepted as well. */
 static bool is_allowed_origin(const jobq__server *server, const char *host, const char *origin)
 {
     const char *address = strstr(origin, "://"), *port;
@@ -118,7 +121,7 @@ static bool is_allowed_origin(const jobq__server *server, const char *host, cons
         return false;
     address += strlen("://");
     return strcasecmp(address, host) == 0 ||
-           (jobq__address_split(address, name, &port) && is_listed(server, name));
+           (jobq__address_split(address, name, &port) && is_in_allowed_hosts(server, name));
 }
 
 int jobq__access_check_site(jobq__request *request, const char *host, const char *origin)
@@ -129,7 +132,8 @@ int jobq__access_check_site(jobq__request *request, const char *host, const char
     if (!host || !jobq__address_split(host, name, &port))
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "the Host header is missing or invalid");
-    if (!is_own_name(request->server, name) && !is_listed(request->server, name))
+    if (!is_safe_from_rebinding(request->server, name) &&
+        !is_in_allowed_hosts(request->server, name))
         return jobq__request_fail(request, 403, "forbidden_host",
                                   "the host \"%s\" is not allowed; add it with --allow-host", name);
     if (origin && !is_allowed_origin(request->server, host, origin))

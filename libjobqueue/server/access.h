@@ -12,12 +12,14 @@
 bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
                          const char **port_out);
 
-/* Sets server->token. Returns 0, or reports an error and returns its code. */
+/* Reads server->token from the file given by --token-file. Returns 0, or reports an error and
+ * returns its code. */
 int jobq__access_read_token(jobq__server *server);
 
-/* The header arguments are NULL for a missing header. */
+/* Whether the Authorization header (NULL if missing) has the server's bearer token. */
 bool jobq__access_has_token(const jobq__server *server, const char *authorization);
-/* Returns 0, or records an error reply and returns a negative value. */
+/* Checks that the Host and Origin headers (NULL if missing) name this server and not another site.
+ * Returns 0, or records an error reply and returns a negative value. */
 int jobq__access_check_site(jobq__request *request, const char *host, const char *origin);
 
 #endif

@@ -32,7 +32,7 @@ int jobq__api_limit(jobq__request *request)
     return rc < 0 ? rc : (int)limit;
 }
 
-int jobq__api_fail_after(jobq__request *request)
+int jobq__api_fail_bad_cursor(jobq__request *request)
 {
     return jobq__request_fail(request, 400, "invalid_argument",
                               "parameter \"after\" must be the \"next\" of an earlier reply");
@@ -46,8 +46,11 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
     return 0;
 }
 
-/* The cancellation is `pending` if a worker must still act on it. The job is `undoing` if it has to
- * reverse its finished steps. */
+/* Cancels the job or flow whose id is in the path. With the parameter `hard`, a running job is
+ * interrupted and then killed. The reply has two flags:
+ *
+ * - pending: the job has not ended yet, because a worker must still act on the cancellation.
+ * - undoing: the job has registered undo functions, which roll back its work (as in a saga). */
 int jobq__api_cancel(jobq__request *request)
 {
     const char *id = request->path_parameter;
@@ -72,12 +75,14 @@ int jobq__api_cancel(jobq__request *request)
     return 0;
 }
 
+/* Returns how many bytes of an error message a list shows. */
 size_t jobq__api_message_length(const char *message)
 {
     return message ? jobq__utf8_truncate(message, strlen(message), JOBQ__API_MAX_MESSAGE) : 0;
 }
 
-/* Errors and logs are hidden with the payload because they often quote it. */
+/* Returns the JSON fields that must be written as null, separated by spaces, or NULL for none.
+ * Errors and logs are hidden with the payload because they often quote it. */
 const char *jobq__api_hidden_fields(const jobq__server *server)
 {
     return server->options.hide_payloads

@@ -25,11 +25,13 @@ enum {
 int64_t jobq__api_deadline(void);
 bool jobq__api_is_past(int64_t deadline_ms);
 
-/* Reads the parameter `limit`. Returns its value, the default or a negative value. */
+/* Returns the page size: the parameter `limit`, or its default. If the parameter is invalid,
+ * records a 400 reply and returns a negative value. */
 int jobq__api_limit(jobq__request *request);
 /* Records a 400 reply for a malformed parameter `after`, and returns a negative value. */
-int jobq__api_fail_after(jobq__request *request);
-/* Writes the reply of an action, unless the result `rc` of its library call is an error. */
+int jobq__api_fail_bad_cursor(jobq__request *request);
+/* Takes the result `rc` of a library call. Returns it if it is an error. Otherwise writes the reply
+ * {"ok": true} and returns 0. */
 int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is in the request's path, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
@@ -43,7 +45,8 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job);
 /* The handler of /api/newest. */
 int jobq__api_list_newest(jobq__request *request);
 
-/* The handlers of the background tasks (background.h). They do not use request->server. */
+/* These write the replies of /api/dead/groups and /api/doctor. They also run on background threads
+ * (background.h), where request->server is NULL. */
 int jobq__api_write_dead_groups(jobq__request *request);
 int jobq__api_write_findings(jobq__request *request);
 
@@ -51,9 +54,11 @@ int jobq__api_write_findings(jobq__request *request);
  * a character boundary. */
 size_t jobq__api_message_length(const char *message);
 
-/* From api_rerun.c, for the routes of a job: */
+/* Writes whether the dashboard can offer to rerun the job and to edit its arguments. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
+/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
 int jobq__api_rerun(jobq__request *request);
-int jobq__api_retry_edited(jobq__request *request, unsigned flags); /* JOBQ_RETRY_* */
+/* Retries the job in the path with the arguments in the body. `flags` are JOBQ_RETRY_*. */
+int jobq__api_retry_edited(jobq__request *request, unsigned flags);
 
 #endif

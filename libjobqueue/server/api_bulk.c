@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that cancel, retry, delete or move the jobs that match a filter. The parameter
- * `until` keeps an action from affecting jobs that have arrived since the user saw the count of a
- * dry run.
+ * The HTTP handlers that cancel, retry, delete or move the jobs that match a filter.
  *
  * A request works for a limited time and returns a cursor in `next`. The client repeats it with
- * that cursor as `after`, until the reply says `complete`.
+ * that cursor as `after`, until the reply says `complete`. The other parameters are:
+ *
+ * - all: allows an empty filter.
+ * - dry_run: only counts the jobs.
+ * - until: leaves jobs alone that are newer than this time. The client copies it from the reply of
+ *   its dry run, so that the action omits jobs that arrived after the user saw the count.
+ * - hard: interrupts and then kills running jobs.
+ * - without_undo: also deletes jobs whose rollback functions (as in a saga) have yet to run.
+ * - to: the queue to move the jobs to.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -15,10 +21,13 @@
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
 
-/* The filter's job name may be short, such as "send" for "mail.send". Only the first request looks
- * up the full name, and passes it on in the cursor as "NAME<tab>POSITION". Otherwise an action that
- * has deleted the last job named "send" would continue with those named "mail.send". */
-static int read_filter(jobq__request *request, jobq_action *action, jobq_filter *filter)
+/* Reads the filter, and removes the job name from the cursor action->after if it has one.
+ *
+ * The filter's job name may be short, such as "send" for "mail.send". Only the first request looks
+ * up the full name. It passes the result on in the cursor, as "NAME<tab>POSITION". A second lookup
+ * could give another result: once the last job whose full name is "send" has been deleted, "send"
+ * would stand for "mail.send", and those jobs would be deleted too. */
+static int read_filter_and_cursor(jobq__request *request, jobq_action *action, jobq_filter *filter)
 {
     const char *tab = action->after ? strchr(action->after, '\t') : NULL;
 
@@ -35,13 +44,15 @@ static int read_filter(jobq__request *request, jobq_action *action, jobq_filter 
     return 0;
 }
 
-static void write_scan(jobq__request *request, const jobq_scan_result *scan)
+/* Writes how far the action got. If a short job name was resolved, the cursor gets the full name as
+ * a prefix. */
+static void write_progress(jobq__request *request, const jobq_scan_result *scan)
 {
     jobq_scan_result result = *scan;
 
     if (*request->job_name && *scan->next)
         jobq__format(result.next, sizeof(result.next), "%s\t%s", request->job_name, scan->next);
-    jobq__api_write_scan(request->json, &result);
+    jobq__api_write_scan_progress(request->json, &result);
 }
 
 static int apply(jobq__request *request, jobq_action_kind kind)
@@ -54,7 +65,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     char until[24];
     int rc;
 
-    if (read_filter(request, &action, &filter) < 0 ||
+    if (read_filter_and_cursor(request, &action, &filter) < 0 ||
         jobq__request_bool(request, "all", &action.all) < 0 ||
         jobq__request_bool(request, "dry_run", &action.dry_run) < 0 ||
         jobq__request_bool(request, "hard", &action.hard) < 0 ||
@@ -68,8 +79,9 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     jobq__json_int(request->json, "skipped", action.skipped);
     jobq__json_string(request->json, "skip_reason", action.skipped ? action.skip_reason : NULL);
     jobq__json_string(request->json, "until", until);
-    write_scan(request, &action.scan);
-    return rc == JOBQ_EINCOMPLETE ? 0 : rc; /* the client needs the counts and the cursor */
+    write_progress(request, &action.scan);
+    /* JOBQ_EINCOMPLETE means that some jobs were skipped, which the reply already says. */
+    return rc == JOBQ_EINCOMPLETE ? 0 : rc;
 }
 
 static int cancel_jobs(jobq__request *request)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * GET /api/dead/groups: groups the dead jobs that have failed in the same way, largest group first.
- * Such jobs have the same failure key, a hash of their name, error class and error message
- * (jobqueue/filter.h). A request reads a limited number of jobs, and returns a cursor for the rest.
+ * GET /api/dead/groups: groups the dead (permanently failed) jobs that have failed in the same way,
+ * largest group first. Such jobs have the same failure key, a hash of their name, error class and
+ * error message. A request reads a limited number of jobs, and returns a cursor for the rest.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +30,7 @@ static void copy_string(char *out, size_t size, const char *string)
     snprintf(out, size, "%s", string ? string : "");
 }
 
-static void describe_group(dead_group *group, const char *key, const jobq_info *job)
+static void init_group(dead_group *group, const char *key, const jobq_info *job)
 {
     const char *class_name, *message;
 
@@ -46,8 +46,9 @@ static void describe_group(dead_group *group, const char *key, const jobq_info *
     }
 }
 
-/* Returns false if the job needs a new group and the table is full. */
-static bool count_job(group_table *table, const jobq_info *job)
+/* Counts the job in its group. Jobs are read newest first, so the one that creates a group is its
+ * latest. Returns false if the job needs a new group and the table is full. */
+static bool add_to_group(group_table *table, const jobq_info *job)
 {
     char key[JOBQ_FAILURE_KEY_SIZE];
     size_t i = 0;
@@ -58,7 +59,7 @@ static bool count_job(group_table *table, const jobq_info *job)
     if (i == JOBQ__API_MAX_ITEMS)
         return false;
     if (i == table->count)
-        describe_group(&table->items[table->count++], key, job);
+        init_group(&table->items[table->count++], key, job);
     table->items[i].count++;
     return true;
 }
@@ -114,16 +115,17 @@ int jobq__api_write_dead_groups(jobq__request *request)
         return rc;
     }
 
-    /* The next request resumes at the job that was read but not counted. */
+    /* If the loop stops at a job without counting it, the scan's cursor still points to that job,
+     * so the next request begins with it. */
     for (int counted = 0;; counted++) {
         const jobq_info *job = jobq_scan_next(scan);
 
-        if (!job || counted == MAX_JOBS || !count_job(table, job))
+        if (!job || counted == MAX_JOBS || !add_to_group(table, job))
             break;
     }
 
     rc = jobq_scan_finish(scan, &result);
-    jobq__api_write_scan(request->json, &result);
+    jobq__api_write_scan_progress(request->json, &result);
     qsort(table->items, table->count, sizeof(table->items[0]), compare_groups);
     jobq__json_open(request->json, "groups", '[');
     for (size_t i = 0; i < table->count; i++)
@@ -140,7 +142,7 @@ static int list_groups(jobq__request *request)
                                 jobq__request_string(request, "reason");
 
     /* For a large store, a background task prepares the first page of all dead jobs. */
-    if (!has_parameters && jobq__background_reply(request, JOBQ__BACKGROUND_DEAD_GROUPS))
+    if (!has_parameters && jobq__background_reply_if_cached(request, JOBQ__BACKGROUND_DEAD_GROUPS))
         return 0;
     return jobq__api_write_dead_groups(request);
 }

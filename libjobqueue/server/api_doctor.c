@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * GET /api/doctor: the health checks of `jobqueue doctor`. They count the jobs of every queue,
- * which can take seconds, so they run as a background task. A client repeats its request until they
- * are complete.
+ * GET /api/doctor: the health checks of `jobqueue doctor`, whose results are called findings. The
+ * checks count the jobs of every queue, which can take seconds.
  *
- * A dashboard that is embedded in an application has no threads. It runs the checks in the request
- * if the store is small enough, and can reuse the counts that the sampler (sampler.h) has cached.
+ * - `jobqueue serve` runs them on a background thread. A client repeats its request until the reply
+ *   says `complete`.
+ * - A dashboard that is embedded in an application has no threads, and runs them in the request. To
+ *   save time it can use the sampler, the server's cache of job counts (sampler.h).
+ *
+ * The parameter `refresh` bypasses cached findings and counts.
  */
 #include <jobqueue/sys/admin.h>
 #include <string.h>
@@ -14,7 +17,7 @@
 #include "server/background.h"
 #include "server/sampler.h"
 
-enum { MAX_INLINE_PASS_MS = 1000 };
+enum { MAX_COUNTING_MS = 1000 };
 
 typedef struct {
     jobq__json *json;
@@ -22,11 +25,12 @@ typedef struct {
     jobq__sampler *sampler;
 } doctor_report;
 
+/* Gives the checks the cached counts of the queue `name`. Returns false if there are none. */
 static bool get_sampled_stats(void *user_data, const char *name, int64_t *stats_out)
 {
     const doctor_report *report = user_data;
     const jobq__queue_sample *sample =
-        jobq__snapshot_find(jobq__sampler_peek(report->sampler), name);
+        jobq__snapshot_find(jobq__sampler_lock_nowait(report->sampler), name);
     const bool has_stats = sample && sample->has_stats;
 
     if (has_stats)
@@ -45,16 +49,17 @@ static void write_finding(void *user_data, const jobq_finding *finding)
     jobq__json_close(report->json, '}');
 }
 
-/* Runs the checks, unless there is a finding to write instead. They use the counts of `sampler`
- * unless that is NULL. */
-static int write_report(jobq__request *request, const jobq_finding *instead, jobq__sampler *sampler)
+/* Runs the checks and writes their findings. They take job counts from `sampler`, or from the store
+ * if that is NULL. If `only_finding` is not NULL, it is written and no checks run. */
+static int write_report(jobq__request *request, const jobq_finding *only_finding,
+                        jobq__sampler *sampler)
 {
     doctor_report report = {.json = request->json, .sampler = sampler};
 
     jobq__json_open(report.json, "findings", '[');
-    if (instead)
-        write_finding(&report, instead);
-    else /* An unusable store is not an error here, because the findings explain it. */
+    if (only_finding)
+        write_finding(&report, only_finding);
+    else /* The result is ignored, because a store error also becomes a finding. */
         jobq_queue_doctor_with_stats(request->queue, sampler ? get_sampled_stats : NULL,
                                      write_finding, &report);
     jobq__json_close(report.json, ']');
@@ -65,11 +70,12 @@ static int write_report(jobq__request *request, const jobq_finding *instead, job
 
 int jobq__api_write_findings(jobq__request *request)
 {
-    return write_report(request, /* instead */ NULL, /* sampler */ NULL);
+    return write_report(request, /* only_finding */ NULL, /* sampler */ NULL);
 }
 
-/* The checks take about as long as the sampler's pass over all queues. */
-static int write_findings_inline(jobq__request *request, bool refresh)
+/* Replies for an embedded dashboard. The checks take about as long as the sampler last needed to
+ * count all queues (pass_ms). If that is too long, the reply refers to the command instead. */
+static int check_during_request(jobq__request *request, bool refresh)
 {
     static const jobq_finding too_large = {
         .severity = JOBQ_FINDING_NOTE,
@@ -79,7 +85,7 @@ static int write_findings_inline(jobq__request *request, bool refresh)
     };
     jobq__sampler *sampler = request->server->sampler;
     const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
-    const bool is_slow = snapshot->is_store_up && snapshot->pass_ms >= MAX_INLINE_PASS_MS;
+    const bool is_slow = snapshot->is_store_up && snapshot->pass_ms >= MAX_COUNTING_MS;
 
     jobq__sampler_unlock(sampler);
     jobq__json_time(request->json, "sampled_at", jobq__clock_wall_ms());
@@ -95,12 +101,12 @@ static int get_doctor(jobq__request *request)
     if (jobq__request_bool(request, "refresh", &refresh) < 0)
         return JOBQ_EINVAL;
     if (request->server->embedded)
-        return write_findings_inline(request, refresh);
-    if (!refresh && jobq__background_reply(request, JOBQ__BACKGROUND_DOCTOR))
+        return check_during_request(request, refresh);
+    if (!refresh && jobq__background_reply_if_cached(request, JOBQ__BACKGROUND_DOCTOR))
         return 0;
     replied = jobq__background_await(request, JOBQ__BACKGROUND_DOCTOR);
     if (replied != 0)
-        return replied;
+        return replied; /* 1 if the findings were written, or an error code */
 
     /* The checks are still running. */
     jobq__json_raw(request->json, "findings", "[]", 2);

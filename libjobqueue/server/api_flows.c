@@ -18,7 +18,7 @@ enum { MAX_RETRIED_JOBS = 5000 };
 /* The newest flows of the queues that were read so far. */
 typedef struct {
     size_t count, limit;
-    jobq_flow_status items[]; /* has room for 2 * limit */
+    jobq_flow_status items[]; /* room for `limit` kept flows and `limit` newly read ones */
 } flow_list;
 
 /* A flow's id begins with the time of its creation. */
@@ -30,7 +30,7 @@ static int compare_newest_first(const void *a, const void *b)
 }
 
 /* Merges one queue's newest flows into the list, and keeps the newest `limit` of them all. */
-static int add_queue(jobq__request *request, const char *name, flow_list *list)
+static int merge_flows_of_queue(jobq__request *request, const char *name, flow_list *list)
 {
     const int added = jobq_queue_flows(request->queue, name, jobq__request_string(request, "after"),
                                        list->limit, list->items + list->count);
@@ -43,8 +43,9 @@ static int add_queue(jobq__request *request, const char *name, flow_list *list)
     return 0;
 }
 
-/* The store keeps flows by queue. This reads queues until the deadline and writes `next_queue`. */
-static int add_all_queues(jobq__request *request, flow_list *list)
+/* Merges the flows of one queue after another into the list, because the store keeps flows by
+ * queue. If time runs out, the reply's `next_queue` names the first queue that was not read. */
+static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
 {
     const char *from = jobq__request_string(request, "from_queue");
     const int64_t deadline_ms = jobq__api_deadline();
@@ -58,7 +59,7 @@ static int add_all_queues(jobq__request *request, flow_list *list)
     while (from && i < count && strcmp(names[i], from) < 0)
         i++;
     while (i < count && rc == 0) {
-        rc = add_queue(request, names[i++], list);
+        rc = merge_flows_of_queue(request, names[i++], list);
         if (jobq__api_is_past(deadline_ms))
             break;
     }
@@ -67,6 +68,11 @@ static int add_all_queues(jobq__request *request, flow_list *list)
     return rc;
 }
 
+/* Lists flows, newest first. There are two cursors:
+ *
+ * - `next_queue` means that this page lacks the flows of some queues. The client sends it back as
+ *   `from_queue` and merges the replies.
+ * - `next` is the id of the page's last flow. Sent as `after`, it selects the older flows. */
 static int list_flows(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");
@@ -80,7 +86,7 @@ static int list_flows(jobq__request *request)
     if (limit_or_error < 0)
         return limit_or_error;
     if (after && !jobq_id_is_flow(after, strlen(after)))
-        return jobq__api_fail_after(request);
+        return jobq__api_fail_bad_cursor(request);
 
     list = calloc(1, sizeof(*list) + 2 * (limit + 1) * sizeof(list->items[0]));
     if (!list)
@@ -88,9 +94,9 @@ static int list_flows(jobq__request *request)
     list->limit = limit + 1; /* the extra flow shows whether there is another page */
     if (name) {
         jobq__json_null(json, "next_queue");
-        rc = add_queue(request, name, list);
+        rc = merge_flows_of_queue(request, name, list);
     } else {
-        rc = add_all_queues(request, list);
+        rc = merge_flows_of_all_queues(request, list);
     }
 
     jobq__json_open(json, "flows", '[');
@@ -112,11 +118,12 @@ static void write_member(jobq__json *json, const jobq_flow_member *member)
     jobq__json_open(json, NULL, '{');
     jobq__json_string(json, "key", member->key);
     jobq__json_string(json, "name", jobq_display_name(member->name));
+    /* The library calls a member "deleted" if it has failed and its job is no longer stored. */
     jobq__json_string(json, "state",
                       strcmp(member->state, "deleted") == 0 ? "failed" : member->state);
     jobq__json_string(json, "job_id", member->job_id);
     jobq__json_seconds(json, "run_time", member->run_ms);
-    jobq__json_open(json, "after", '[');
+    jobq__json_open(json, "after", '['); /* the keys of the members that it depends on */
     for (size_t i = 0; i < member->after_count; i++)
         jobq__json_string(json, NULL, member->after[i]);
     jobq__json_close(json, ']');
@@ -139,6 +146,7 @@ static int get_flow(jobq__request *request)
 
     if (rc < 0)
         return rc;
+    /* A flow whose stored data cannot be decoded is shown without members. */
     if (status.state != JOBQ_FLOW_UNREADABLE)
         rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
                                      /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
@@ -168,12 +176,13 @@ static int cancel_flow(jobq__request *request)
     return jobq__api_cancel(request);
 }
 
+/* Retries the flow's dead (permanently failed) jobs. */
 static int retry_flow(jobq__request *request)
 {
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
     int64_t retried;
-    int result = 0;
+    int skip_code = 0;
 
     if (rc < 0)
         return rc;
@@ -183,11 +192,13 @@ static int retry_flow(jobq__request *request)
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
     retried = jobq_queue_retry_dead_ids(request->queue, &request->path_parameter, 1,
-                                        /* flags */ 0, &result);
+                                        /* flags */ 0, &skip_code);
     if (retried < 0)
         return (int)retried;
-    if (result == JOBQ_EINVAL) {
-        jobq_queue_partial_error(request->queue, &request->path_parameter, 1, &result);
+    /* JOBQ_EINVAL means that jobs were skipped because they would not run, as in a cancelled flow.
+     * jobq_queue_partial_error puts the explanation into the last error. */
+    if (skip_code == JOBQ_EINVAL) {
+        jobq_queue_partial_error(request->queue, &request->path_parameter, 1, &skip_code);
         return jobq__request_fail(request, 409, "incomplete", "%lld retried, others skipped: %s",
                                   (long long)retried, jobq_error_message(jobq_error_last()));
     }

@@ -5,6 +5,13 @@
  *
  * Lists show a summary of each job, which is a subset of its fields. They come from a scan
  * (scan.h), which reads jobs for a limited time and returns a cursor for the next request.
+ *
+ * Terms:
+ * - A dead job has failed permanently or was cancelled.
+ * - A flow is a chain, batch or graph of jobs.
+ * - A step is a part of a job whose result is stored, so that a retry skips it. It can have an undo
+ *   function that rolls it back. It can also suspend the job, which then counts as delayed, until
+ *   someone sends the job a named value (a signal).
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/breakdown.h>
@@ -24,6 +31,7 @@ static void write_completion(jobq__json *json, const jobq_info *job)
     jobq_attempt last = {0};
     int64_t ended_ms = 0;
 
+    /* Only the last attempt counts. A time of 0 and a duration of -1 are written as null. */
     for (size_t i = 0; is_done && jobq_info_attempt(job, i, &last); i++)
         ended_ms = last.outcome && strcmp(last.outcome, "done") == 0 ? last.ended_at_ms : 0;
     jobq__json_time(json, "finished_at", ended_ms);
@@ -34,7 +42,7 @@ static void write_completion(jobq__json *json, const jobq_info *job)
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
-/* Writes what both a summary and a whole job have besides the library's fields. */
+/* Writes the fields that the API adds to those of jobq_info_fields, in lists and for one job. */
 static void write_derived_fields(jobq__json *json, const jobq_info *job)
 {
     const char *tag;
@@ -122,7 +130,8 @@ static bool waits_for_signal(jobq__request *request, const jobq_info *job, const
     return matches;
 }
 
-/* Replies with the job `id` alone. Returns JOBQ_ENOTFOUND without writing if there is none. */
+/* Replies with a list that has only the job `id`. Returns JOBQ_ENOTFOUND without writing if there
+ * is none or the lookup runs out of time. The caller then scans, which also matches ids. */
 static int list_job_with_id(jobq__request *request, const char *id)
 {
     jobq__json *json = request->json;
@@ -130,17 +139,18 @@ static int list_job_with_id(jobq__request *request, const char *id)
     const int rc =
         jobq_queue_find_within(request->queue, /* name */ NULL, id, JOBQ__API_BUDGET_MS, &job);
 
-    if (rc < 0) /* the search, which can be resumed, finds ids too */
+    if (rc < 0)
         return rc == JOBQ_EINCOMPLETE ? JOBQ_ENOTFOUND : rc;
     jobq__json_open(json, "jobs", '[');
     jobq__api_write_summary(json, job);
     jobq__json_close(json, ']');
-    jobq__api_write_scan(json, &(jobq_scan_result){.scanned = 1});
+    jobq__api_write_scan_progress(json, &(jobq_scan_result){.scanned = 1});
     jobq_info_free(job);
     return 0;
 }
 
-/* The scan stops at the first match that does not fit, so that the last page has no `next`. */
+/* Writes up to `limit` jobs and the cursor, and frees the scan. It reads one more match to learn
+ * whether there is another page. The cursor then points to that job. */
 static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limit)
 {
     const char *signal = jobq__request_string(request, "signal");
@@ -159,12 +169,13 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
 
     jobq__json_close(request->json, ']');
     scan_rc = jobq_scan_finish(scan, &result);
-    jobq__api_write_scan(request->json, &result);
+    jobq__api_write_scan_progress(request->json, &result);
     return rc < 0 ? rc : scan_rc;
 }
 
-/* A plain list may skip the queues that were empty when they were last counted (sampled). A search
- * must not, because it would miss a job that was pushed since. */
+/* Whether the filter looks for particular jobs. A plain list may skip the queues that are empty
+ * according to the server's cached counts. A search must not, because it would miss a job that was
+ * pushed since they were counted. */
 static bool is_search(const jobq_filter *filter)
 {
     return filter->search || filter->name || filter->tag || filter->arg || filter->group ||
@@ -180,8 +191,9 @@ static int list_jobs(jobq__request *request)
     jobq_scan *scan;
     int rc;
 
-    if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
+    if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
+    /* The search text may be a job's id, which can be looked up without a scan. */
     if (filter.search && !options.after) {
         rc = list_job_with_id(request, filter.search);
         if (rc != JOBQ_ENOTFOUND)
@@ -192,7 +204,7 @@ static int list_jobs(jobq__request *request)
     if (signal && !filter.state)
         filter.state = "delayed";
     if (!signal && !is_search(&filter)) {
-        const int64_t sampled_at_ms = jobq__api_use_sample(request, &filter, &options);
+        const int64_t sampled_at_ms = jobq__api_skip_empty_queues(request, &filter, &options);
 
         if (sampled_at_ms != 0)
             jobq__json_time(request->json, "sampled_at", sampled_at_ms);
@@ -216,13 +228,13 @@ static int get_breakdown(jobq__request *request)
     jobq_scan *scan;
     int rc;
 
-    if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
+    if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
 
     options.matches_short_ids = true;
     if (!is_search(&filter)) {
-        options.expected = MAX_JOBS + 1; /* fewer would say little about a backlog */
-        jobq__api_use_sample(request, &filter, &options);
+        options.expected = MAX_JOBS + 1; /* ask for enough jobs to be representative */
+        jobq__api_skip_empty_queues(request, &filter, &options);
     }
 
     rc = jobq_scan_start(request->queue, &filter, &options, &scan);
@@ -236,14 +248,15 @@ static int get_breakdown(jobq__request *request)
     /* The breakdown has already left out hidden data, and its own field "value" must be shown. */
     request->json->hidden_fields = NULL;
     jobq_breakdown_fields(breakdown, JOBQ__JSON_FIELDS(request->json));
-    jobq__api_write_scan(request->json, &result);
+    jobq__api_write_scan_progress(request->json, &result);
     jobq_breakdown_free(breakdown);
     return rc;
 }
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
-/* The two errors are hidden too, because they can quote the data. */
+/* Writes null for the job's data, for the option hide_payloads. That includes payload_error and
+ * result_error, because they can quote the data. */
 static void write_hidden_data(jobq__json *json)
 {
     jobq__json_null(json, "payload");
@@ -253,6 +266,8 @@ static void write_hidden_data(jobq__json *json)
     jobq__json_null(json, "context");
 }
 
+/* Writes the flow that the job belongs to and the id of the job that started that flow, or
+ * nulls. */
 static int write_flow(jobq__request *request, const jobq_info *job)
 {
     jobq_flow_status status;
@@ -286,6 +301,7 @@ static int find_job(jobq__request *request, jobq_info **job_out)
                        ? was_abbreviated
                        : jobq_queue_find_within(request->queue, name, full_id, BUDGET_MS, job_out);
 
+    /* JOBQ_EINCOMPLETE means that the time ran out, which the error's message explains. */
     if (rc == JOBQ_EINCOMPLETE)
         jobq__request_fail(request, 404, "not_found", "%s", jobq_error_message(jobq_error_last()));
     return rc;
@@ -317,8 +333,8 @@ static int get_job(jobq__request *request)
 
 /* ---- actions --------------------------------------------------------------------------------- */
 
-/* Returns the state of the request's job, or an error code. The library's actions also accept the
- * id of a flow, which this rejects. */
+/* Returns the state of the job in the path, or an error code. Actions also call it to make sure
+ * that the id is a job's, because the library would apply them to a whole flow if given its id. */
 static int find_state(jobq__request *request)
 {
     jobq_info *job;
@@ -333,29 +349,32 @@ static int find_state(jobq__request *request)
     return state;
 }
 
-/* Replies to a retry or deletion. `rc` is negative if the library's call has failed, and `result`
- * is 0 or the reason why it has skipped the job. */
-static int reply_to_action(jobq__request *request, int64_t rc, int result)
+/* Replies to a retry or deletion. `rc` is negative if the library's call has failed. `skip_code` is
+ * 0, or an error code that says why the call has skipped the job. */
+static int reply_to_action(jobq__request *request, int64_t rc, int skip_code)
 {
     const char *id = request->path_parameter;
 
-    if (rc < 0 || result == 0)
+    if (rc < 0 || skip_code == 0)
         return jobq__api_reply_ok(request, (int)rc);
-    /* For this result, jobq_queue_partial_error would scan the queue for the key's owner. */
-    if (result == JOBQ_EEXISTS)
+    /* jobq_queue_partial_error turns the code into a message. It is avoided for a conflict of
+     * unique keys, because it would scan the queue for the job that has the key. */
+    if (skip_code == JOBQ_EEXISTS)
         return jobq__request_fail(request, 409, "conflict",
                                   "cannot retry job \"%s\": another job has its unique key", id);
-    jobq_queue_partial_error(request->queue, &id, 1, &result);
+    jobq_queue_partial_error(request->queue, &id, 1, &skip_code);
     return jobq__request_fail(request, 409, "conflict", "%s",
                               jobq_error_message(jobq_error_last()));
 }
 
+/* Retries a dead job, or makes a delayed one due now. The parameter `step` names a stored step to
+ * run again, and `fresh` discards all stored steps. A body contains edited arguments. */
 static int retry_job(jobq__request *request)
 {
     const char *id = request->path_parameter, *step = jobq__request_string(request, "step");
     bool fresh = false;
     unsigned flags;
-    int state, result = 0;
+    int state, skip_code = 0;
     int64_t rc;
 
     if (jobq__request_bool(request, "fresh", &fresh) < 0)
@@ -368,10 +387,10 @@ static int retry_job(jobq__request *request)
     if (state < 0)
         return state;
     if (state == JOBQ_DELAYED && !step && !fresh)
-        rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &result);
+        rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &skip_code);
     else
-        rc = jobq_queue_retry_from_step(request->queue, &id, 1, step, flags, &result);
-    return reply_to_action(request, rc, result);
+        rc = jobq_queue_retry_from_step(request->queue, &id, 1, step, flags, &skip_code);
+    return reply_to_action(request, rc, skip_code);
 }
 
 static int delete_job(jobq__request *request)
@@ -379,16 +398,16 @@ static int delete_job(jobq__request *request)
     const char *id = request->path_parameter;
     const int state = find_state(request);
     const jobq_filter any_state = {.size = sizeof(any_state), .state = "any"};
-    int rc, result = 0;
+    int rc, skip_code = 0;
     jobq_action deletion = {
-        .kind = JOBQ_ACTION_DELETE, .ids = &id, .id_count = 1, .results = &result};
+        .kind = JOBQ_ACTION_DELETE, .ids = &id, .id_count = 1, .results = &skip_code};
 
     if (state < 0)
         return state;
     if (jobq__request_bool(request, "without_undo", &deletion.without_undo) < 0)
         return JOBQ_EINVAL;
     rc = jobq_queue_apply(request->queue, &any_state, &deletion);
-    return reply_to_action(request, rc, result);
+    return reply_to_action(request, rc, skip_code);
 }
 
 static int move_job(jobq__request *request)
@@ -401,13 +420,13 @@ static int move_job(jobq__request *request)
     int rc = find_state(request);
 
     rc = rc < 0 ? rc : jobq_queue_apply(request->queue, NULL, &move);
-    if (rc == JOBQ_EINCOMPLETE)
+    if (rc == JOBQ_EINCOMPLETE) /* the job was skipped */
         return jobq__request_fail(request, 409, "conflict", "%s", move.skip_reason);
     return jobq__api_reply_ok(request, rc);
 }
 
-/* A dead job can still be cancelled if it has pending undos, the functions that reverse its
- * steps. */
+/* Cancels a job unless it has ended. A dead job can still be cancelled if it has undo functions
+ * left to run, because cancelling makes a worker run them. */
 static int cancel_job(jobq__request *request)
 {
     const int state = find_state(request);

@@ -17,37 +17,41 @@
 #include "server/scan.h"
 #include "util/clock.h"
 
-enum { FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };
+enum { MAX_FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };
 
+/* Returns the mean run time, or -1 if no attempt has run. */
 static int64_t mean_run_us(const jobq_name_metrics *metrics)
 {
     return metrics->runs ? metrics->run_sum_us / metrics->runs : -1;
 }
 
+/* Returns the mean CPU time of the attempts for which it was measured, or -1 if there are none. */
 static int64_t mean_cpu_us(const jobq_name_metrics *metrics)
 {
     return metrics->measured ? metrics->usage.cpu_us / metrics->measured : -1;
 }
 
-static const char *const sort_names[] = {"run_mean", "run_max",  "run_total",  "done",
-                                         "failed",   "cpu_time", "peak_memory"};
+/* The values of the parameter `sort`. The first is the default. */
+static const char *const sort_columns[] = {"run_mean", "run_max",  "run_total",  "done",
+                                           "failed",   "cpu_time", "peak_memory"};
 
 typedef struct {
     int64_t key;
     const jobq_name_metrics *metrics;
 } row;
 
-/* `order` is an index of sort_names. */
-static int64_t sort_key(const jobq_name_metrics *metrics, int order)
+/* Returns the value of sort_columns[column]. Both arrays must have the same order. */
+static int64_t sort_key(const jobq_name_metrics *metrics, int column)
 {
     const int64_t keys[] = {mean_run_us(metrics),  metrics->run_max_us, metrics->run_sum_us,
                             metrics->done,         metrics->failed,     mean_cpu_us(metrics),
                             metrics->usage.peak_kb};
 
-    return keys[order];
+    return keys[column];
 }
 
-/* Greatest first. Equal rows stay in the order of their names. */
+/* Sorts the greatest key first. Ties keep their position in the library's list, which is by
+ * name. */
 static int compare_rows(const void *left, const void *right)
 {
     const row *a = left, *b = right;
@@ -57,13 +61,13 @@ static int compare_rows(const void *left, const void *right)
     return (a->metrics > b->metrics) - (a->metrics < b->metrics);
 }
 
-/* Returns an index of sort_names, or a negative value. */
-static int parse_order(jobq__request *request)
+/* Returns an index of sort_columns, or records a 400 reply and returns a negative value. */
+static int parse_sort_column(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "sort");
 
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(sort_names); i++)
-        if (!name || strcmp(name, sort_names[i]) == 0)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(sort_columns); i++)
+        if (!name || strcmp(name, sort_columns[i]) == 0)
             return (int)i;
     return jobq__request_fail(
         request, 400, "invalid_argument",
@@ -72,7 +76,8 @@ static int parse_order(jobq__request *request)
         name);
 }
 
-static void write_time(jobq__json *json, const char *key, int64_t attempts, int64_t us)
+/* Writes microseconds as seconds, or null if the value is based on no attempts. */
+static void write_duration(jobq__json *json, const char *key, int64_t attempts, int64_t us)
 {
     if (attempts > 0)
         jobq__json_real(json, key, (double)us / 1e6);
@@ -93,23 +98,23 @@ static void write_name(jobq__json *json, const jobq_name_metrics *metrics)
 {
     jobq__json_open(json, NULL, '{');
     write_counts(json, metrics);
-    write_time(json, "run_mean", metrics->runs, mean_run_us(metrics));
-    write_time(json, "run_max", metrics->runs, metrics->run_max_us);
-    write_time(json, "run_total", metrics->runs, metrics->run_sum_us);
-    write_time(json, "cpu_time", metrics->measured, mean_cpu_us(metrics));
-    jobq__json_limit(json, "peak_memory", metrics->usage.peak_kb * 1024);
+    write_duration(json, "run_mean", metrics->runs, mean_run_us(metrics));
+    write_duration(json, "run_max", metrics->runs, metrics->run_max_us);
+    write_duration(json, "run_total", metrics->runs, metrics->run_sum_us);
+    write_duration(json, "cpu_time", metrics->measured, mean_cpu_us(metrics));
+    jobq__json_limit(json, "peak_memory", metrics->usage.peak_kb * 1024); /* null for 0 */
     jobq__json_close(json, '}');
 }
 
-static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t count, int order)
+static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t count, int column)
 {
-    row *rows = calloc(count + 1, sizeof(*rows));
+    row *rows = calloc(count + 1, sizeof(*rows)); /* calloc(0) may return NULL */
 
     if (!rows)
         return JOBQ_ENOMEM;
 
     for (size_t i = 0; i < count; i++)
-        rows[i] = (row){sort_key(&list[i], order), &list[i]};
+        rows[i] = (row){sort_key(&list[i], column), &list[i]};
     qsort(rows, count, sizeof(*rows), compare_rows);
     jobq__json_open(json, "names", '[');
     for (size_t i = 0; i < count && i < JOBQ__API_MAX_ITEMS; i++)
@@ -122,11 +127,11 @@ static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t c
 
 static int list_names(jobq__request *request)
 {
-    const int order = parse_order(request);
+    const int column = parse_sort_column(request);
     jobq_name_metrics *list;
     int64_t minutes = 60, span_ms;
     size_t count;
-    int rc = order < 0 ? order : jobq__request_minutes(request, &minutes);
+    int rc = column < 0 ? column : jobq__request_minutes(request, &minutes);
 
     if (rc == 0)
         rc = jobq_queue_name_metrics(request->queue, jobq__request_string(request, "queue"),
@@ -134,7 +139,7 @@ static int list_names(jobq__request *request)
     if (rc != 0)
         return rc;
     jobq__json_seconds(request->json, "span", span_ms);
-    rc = write_names(request->json, list, count, order);
+    rc = write_names(request->json, list, count, column);
     jobq_name_metrics_free(list);
     return rc;
 }
@@ -165,7 +170,7 @@ static int get_series(jobq__request *request)
         jobq__json_time(json, "at", series.first_at_ms + (int64_t)i * series.step_ms);
         jobq__json_int(json, "done", point->done);
         jobq__json_int(json, "failed", point->failed);
-        write_time(json, "run_mean", point->runs, mean_run_us(point));
+        write_duration(json, "run_mean", point->runs, mean_run_us(point));
         jobq__json_close(json, '}');
     }
     jobq__json_close(json, ']');
@@ -194,14 +199,16 @@ static int list_failing(jobq__request *request)
     int rc;
 
     jobq__json_open(request->json, "names", '[');
-    rc = jobq_queue_failing(request->queue, jobq__request_string(request, "queue"), FAILING_NAMES,
-                            write_failing, request->json, &span_ms);
+    rc = jobq_queue_failing(request->queue, jobq__request_string(request, "queue"),
+                            MAX_FAILING_NAMES, write_failing, request->json, &span_ms);
     jobq__json_close(request->json, ']');
     jobq__json_seconds(request->json, "span", span_ms);
     return rc;
 }
 
-/* The total of all queues is slow to read if there are many, so it is then cached. */
+/* Describes the retained completed jobs of one queue, or of all queues. The total is slow to read
+ * if there are many queues, so it is then cached. `evicted_until` is the finish time of the newest
+ * job that was dropped for lack of space. */
 static int get_history(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");

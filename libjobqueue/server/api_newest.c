@@ -11,7 +11,7 @@
 
 #include "server/scan.h"
 
-/* After this many jobs of a state, each further queue contributes only one page. */
+/* Once this many jobs of a state were read, at most `limit` jobs are read from each queue. */
 enum { JOBS_PER_STATE = 1000 };
 
 typedef struct {
@@ -24,7 +24,7 @@ typedef struct {
 typedef struct {
     entry entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
     size_t count, limit;
-    const char *hidden_fields; /* those of the reply */
+    const char *hidden_fields; /* the JSON fields to write as null, or NULL */
     bool is_complete;          /* no job that could be newer was left unread */
 } newest_jobs;
 
@@ -34,12 +34,12 @@ static bool is_newer(const entry *a, const entry *b)
                                                   : strcmp(a->id, b->id) > 0;
 }
 
-/* The scan does not keep its jobs in memory, so their JSON is written at once. Returns false if out
- * of memory. */
+/* Stores the job's JSON in item->summary. This cannot wait until the reply is written, because
+ * `job` is valid only until the next one is read. Returns false if out of memory. */
 static bool render_summary(entry *item, const jobq_info *job, const char *hidden_fields)
 {
     jobq__json json = {.out = open_memstream(&item->summary, &item->length),
-                       .depth = 1,
+                       .depth = 1, /* the text goes inside the reply's object */
                        .hidden_fields = hidden_fields};
     bool is_written;
 
@@ -59,9 +59,9 @@ static int add_job(newest_jobs *list, const jobq_info *job)
     snprintf(added.id, sizeof(added.id), "%s", jobq_info_text(job, JOBQ_INFO_ID, NULL));
     for (; position < list->count && !is_newer(&added, &list->entries[position]); position++)
         if (strcmp(added.id, list->entries[position].id) == 0)
-            return 0; /* it has changed its state during the request */
+            return 0; /* already added under the state that it had a moment ago */
     if (position == list->limit)
-        return 0;
+        return 0; /* older than every entry of a full list */
     if (!render_summary(&added, job, list->hidden_fields)) {
         free(added.summary);
         return JOBQ_ENOMEM;
@@ -77,7 +77,8 @@ static int add_job(newest_jobs *list, const jobq_info *job)
     return 0;
 }
 
-/* These states are listed newest first, and for all queues together. */
+/* Adds done or dead jobs. The store lists these newest first and for all queues together, so only
+ * the first `limit` are read. */
 static int add_finished(jobq_scan *scan, newest_jobs *list)
 {
     int rc = 0;
@@ -92,10 +93,11 @@ static int add_finished(jobq_scan *scan, newest_jobs *list)
     return rc;
 }
 
-/* A long queue must not use up the time of the others. */
+/* Adds waiting or running jobs, which the scan returns queue by queue. Any of them could be the
+ * newest, but the rest of a long queue is skipped so that time remains for the other queues. */
 static int add_unfinished(jobq_scan *scan, newest_jobs *list)
 {
-    char previous[JOBQ_SCAN_QUEUE_SIZE] = "";
+    char previous_queue[JOBQ_SCAN_QUEUE_SIZE] = "";
     const jobq_info *job;
     size_t in_queue = 0, total = 0;
     int rc = 0;
@@ -103,8 +105,8 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
     while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
         const char *queue = jobq_info_text(job, JOBQ_INFO_QUEUE, NULL);
 
-        in_queue = strcmp(previous, queue) == 0 ? in_queue + 1 : 1;
-        snprintf(previous, sizeof(previous), "%s", queue);
+        in_queue = strcmp(previous_queue, queue) == 0 ? in_queue + 1 : 1;
+        snprintf(previous_queue, sizeof(previous_queue), "%s", queue);
         total++;
         if (total > JOBS_PER_STATE && in_queue > list->limit) {
             list->is_complete = false;
@@ -116,6 +118,7 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
     return rc;
 }
 
+/* Adds the jobs that are in `state`. For dead jobs, the reason "any" includes cancelled ones. */
 static int add_state(jobq__request *request, newest_jobs *list, jobq_state state)
 {
     const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
@@ -124,7 +127,7 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
                                 .state = jobq_state_name(state),
                                 .reason = state == JOBQ_DEAD ? "any" : NULL};
     jobq_scan_options options = jobq__api_scan_options(request, is_finished ? list->limit : 0);
-    const bool is_sampled = jobq__api_use_sample(request, &filter, &options) != 0;
+    const bool skips_empty_queues = jobq__api_skip_empty_queues(request, &filter, &options) != 0;
     jobq_scan_result result;
     jobq_scan *scan;
     int scan_rc, rc = jobq_scan_start(request->queue, &filter, &options, &scan);
@@ -134,7 +137,7 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
     rc = is_finished ? add_finished(scan, list) : add_unfinished(scan, list);
     scan_rc = jobq_scan_finish(scan, &result);
     /* The scan has either run out of time, or skipped queues that were empty when last counted. */
-    if (!is_finished && (*result.next || is_sampled))
+    if (!is_finished && (*result.next || skips_empty_queues))
         list->is_complete = false;
     return rc < 0 ? rc : scan_rc;
 }

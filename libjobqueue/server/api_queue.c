@@ -2,6 +2,10 @@
  *
  * The HTTP handlers under /api/queues/{name}, which show, pause, resume and clear one queue, and
  * set its capacity and limits. The routes are at the end of the file.
+ *
+ * The capacity is the most jobs that the queue may hold. A limit restricts how its jobs run, such
+ * as their concurrency or rate. request->queue is the handle of the store, and
+ * request->path_parameter is the queue's name.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -14,9 +18,10 @@
 #include "server/sampler.h"
 #include "server/scan.h"
 
-/* Uses the cached data of the sampler (sampler.h). Writes whether a worker serves the queue. If the
- * queue is too large to count in a request, also copies its cached counts and returns true. */
-static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
+/* Does the two things that need the server's cache of counts and workers (sampler.h), under one
+ * lock. It writes `served`, which says whether a worker takes jobs from the queue. If the queue is
+ * too large to count in a request, it also copies the cached counts and returns true. */
+static bool write_served_and_get_cached_stats(const jobq__request *request, int64_t *stats_out)
 {
     jobq__sampler *sampler = request->server->sampler;
     const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
@@ -63,7 +68,8 @@ static int get_queue(jobq__request *request)
     int64_t stats[JOBQ_STATS];
     int rc;
 
-    if (read_sampled_stats(request, stats)) {
+    if (write_served_and_get_cached_stats(request, stats)) {
+        /* The cached pause flag may be out of date, and is cheap to read again. */
         rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
         stats[JOBQ_STAT_PAUSED] = rc > 0;
     } else {
@@ -80,7 +86,9 @@ static int get_queue(jobq__request *request)
     return write_limits(request);
 }
 
-/* Reads which of the queue's jobs a pause or limit applies to. Without parameters, that is all. */
+/* Reads which of the queue's jobs a pause or limit applies to: those with a certain group (such as
+ * a customer), job name, tag or argument, or else all. A short job name is expanded to the full
+ * one, and `use` says where to look that up. */
 static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
 {
     *out = (jobq_selector){.group = jobq__request_string(request, "group"),
@@ -94,44 +102,49 @@ static int pause_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
     int64_t ttl_ms = 0;
-    jobq_selector jobs;
+    jobq_selector selector;
     int rc = jobq__request_duration(request, "ttl", /* min_ms */ 0, &ttl_ms);
 
     if (rc == 0)
-        rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs);
+        rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &selector);
     if (rc == 0)
-        rc = jobq_queue_pause_as(request->queue, name, strlen(name), jobs, ttl_ms,
+        rc = jobq_queue_pause_as(request->queue, name, strlen(name), selector, ttl_ms,
                                  jobq__request_attribution(request));
     return jobq__api_reply_ok(request, rc);
 }
 
-/* With `all`, this first ends the pause of all queues. JOBQ_EINCOMPLETE means that another pause
- * remains in force. */
+/* Ends the pause of the queue or of the selected jobs. With `all`, it first ends the global pause,
+ * which covers every queue.
+ *
+ * Both library calls return JOBQ_EINCOMPLETE if another pause remains in force. After the first,
+ * that may be the pause of any queue, so it is ignored. After the second, it is a conflict. */
 static int resume_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
-    jobq_selector jobs;
+    jobq_selector selector;
     bool all = false;
     int rc = jobq__request_bool(request, "all", &all);
 
-    if (rc < 0 || read_selector(request, JOBQ_NAME_FOR_RESUME, &jobs) < 0)
+    if (rc < 0 || read_selector(request, JOBQ_NAME_FOR_RESUME, &selector) < 0)
         return JOBQ_EINVAL;
     if (all)
         rc = jobq_queue_resume(request->queue, NULL, 0);
-    if (rc >= 0 || rc == JOBQ_EINCOMPLETE) /* the request does not concern other queues */
-        rc = jobq_queue_resume_jobs(request->queue, name, strlen(name), jobs);
+    if (rc >= 0 || rc == JOBQ_EINCOMPLETE)
+        rc = jobq_queue_resume_jobs(request->queue, name, strlen(name), selector);
     if (rc == JOBQ_EINCOMPLETE)
         return jobq__request_fail(request, 409, "conflict", "%s",
                                   jobq_error_message(jobq_error_last()));
     return jobq__api_reply_ok(request, rc);
 }
 
+/* A progress callback. Its nonzero result ends the deletion with JOBQ_ECALLBACK. */
 static int stop_at_deadline(void *deadline_ms, int64_t deleted)
 {
     return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
 }
 
-/* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`. */
+/* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`.
+ * With `without_undo`, it also deletes jobs whose rollback functions have yet to run. */
 static int clear_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
@@ -164,8 +177,8 @@ static int set_limit(jobq__request *request)
     static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
     const char *name = request->path_parameter;
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
-    jobq_selector jobs;
-    int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs) : JOBQ_ENOMEM;
+    jobq_selector selector;
+    int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &selector) : JOBQ_ENOMEM;
 
     for (size_t i = 0; rc == 0 && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
         const char *value = jobq__request_string(request, option_names[i]);
@@ -174,7 +187,7 @@ static int set_limit(jobq__request *request)
             rc = jobq_conf_set(options, option_names[i], value, strlen(value));
     }
     if (rc == 0)
-        rc = jobq_queue_limit_as(request->queue, name, strlen(name), jobs, options,
+        rc = jobq_queue_limit_as(request->queue, name, strlen(name), selector, options,
                                  jobq__request_attribution(request));
     jobq_conf_free(options);
     return jobq__api_reply_ok(request, rc);
@@ -183,13 +196,13 @@ static int set_limit(jobq__request *request)
 static int remove_limit(jobq__request *request)
 {
     const char *name = request->path_parameter;
-    jobq_selector jobs;
-    const int rc = read_selector(request, JOBQ_NAME_FOR_LIMIT_REMOVAL, &jobs);
+    jobq_selector selector;
+    const int rc = read_selector(request, JOBQ_NAME_FOR_LIMIT_REMOVAL, &selector);
     int removed;
 
     if (rc < 0)
         return rc;
-    removed = jobq_queue_remove_limit(request->queue, name, strlen(name), jobs);
+    removed = jobq_queue_remove_limit(request->queue, name, strlen(name), selector);
     if (removed == 0)
         return jobq__request_fail(request, 404, "not_found", "queue \"%s\" has no such limit",
                                   name);

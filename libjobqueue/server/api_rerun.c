@@ -13,9 +13,9 @@
 #include "server/api.h"
 #include "util/error.h"
 
-static const char hidden_refusal[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
+static const char hidden_message[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
 
-static const char *refusal_of(int rc)
+static const char *error_message_or_null(int rc)
 {
     return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
 }
@@ -29,24 +29,26 @@ void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
     const char *origin = jobq_info_rerun_of(job, &n);
 
     jobq__json_string_n(request->json, "rerun_of", origin, n);
-    jobq__json_string(request->json, "rerun_refusal", refusal_of(jobq_info_check_rerun(job)));
+    jobq__json_string(request->json, "rerun_refusal",
+                      error_message_or_null(jobq_info_check_rerun(job)));
     jobq__json_string(request->json, "edit_refusal",
                       request->server->options.hide_payloads
-                          ? hidden_refusal
-                          : refusal_of(jobq_info_editable_arguments(job, &arguments)));
+                          ? hidden_message
+                          : error_message_or_null(jobq_info_editable_arguments(job, &arguments)));
     jobq__json_string(request->json, "editable_arguments", arguments);
     jobq_text_free(arguments);
 }
 
-/* The job and the edit of a request. */
+/* The job that the path names, and the new arguments from the body, if any. */
 typedef struct {
     jobq_info *job;
     jobq_reader *body; /* owns the JSON of `edit` */
     jobq_edit edit;
-} edit_request;
+} edit_input;
 
-/* The arguments are a string, so that a client's JSON library cannot round their numbers. */
-static bool read_edit(jobq_reader *body, jobq_edit *edit)
+/* Parses the body, which is {"arguments": "..."} or {} for no change. Returns false for anything
+ * else. The arguments are JSON in a string, so that a client cannot round their numbers. */
+static bool parse_edit(jobq_reader *body, jobq_edit *edit)
 {
     static const char key[] = "arguments";
     jobq_token token;
@@ -64,28 +66,30 @@ static bool read_edit(jobq_reader *body, jobq_edit *edit)
     return true;
 }
 
-static int read_edit_request(jobq__request *request, edit_request *input)
+/* Fills `input`, and returns 0 or an error code. Call finish_edit_request in either case. */
+static int load_job_and_edit(jobq__request *request, edit_input *input)
 {
     if (request->body_length > 0) {
         input->body = jobq_reader_new();
         if (!input->body)
             return jobq__error_nomem();
         jobq_reader_open(input->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
-        if (!read_edit(input->body, &input->edit))
+        if (!parse_edit(input->body, &input->edit))
             return jobq__request_fail(request, 400, "invalid_argument",
                                       "the body must be {\"arguments\": \"JSON in a string\"}");
     }
     if (input->edit.json && request->server->options.hide_payloads)
-        return jobq__request_fail(request, 409, "conflict", "%s", hidden_refusal);
+        return jobq__request_fail(request, 409, "conflict", "%s", hidden_message);
     return jobq_queue_find_recent(request->queue, request->path_parameter,
                                   strlen(request->path_parameter), &input->job);
 }
 
-/* Frees the input, and turns a refusal by the library into a 409 reply. */
-static int finish_edit_request(jobq__request *request, edit_request *input, int rc)
+/* Frees the input and passes on the operation's result `rc`. If the job does not support the
+ * operation or its queue is full, the reply is 409. */
+static int finish_edit_request(jobq__request *request, edit_input *input, int rc)
 {
     if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)
-        rc = jobq__request_fail(request, 409, "conflict", "%s", refusal_of(rc));
+        rc = jobq__request_fail(request, 409, "conflict", "%s", error_message_or_null(rc));
     jobq_info_free(input->job);
     jobq_reader_free(input->body);
     return rc;
@@ -94,8 +98,8 @@ static int finish_edit_request(jobq__request *request, edit_request *input, int 
 int jobq__api_rerun(jobq__request *request)
 {
     char id[JOBQ_ID_SIZE];
-    edit_request input = {0};
-    int rc = read_edit_request(request, &input);
+    edit_input input = {0};
+    int rc = load_job_and_edit(request, &input);
 
     if (rc == 0)
         rc = jobq_queue_rerun(request->queue, input.job, &input.edit, id);
@@ -106,13 +110,15 @@ int jobq__api_rerun(jobq__request *request)
 
 int jobq__api_retry_edited(jobq__request *request, unsigned flags)
 {
-    edit_request input = {0};
+    edit_input input = {0};
     int rc;
 
+    /* A job can store the results of its parts (steps). The parameter `step` repeats it from one of
+     * them, and `fresh` from the start. */
     if (jobq__request_string(request, "step"))
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "step cannot be combined with edited arguments; use fresh");
-    rc = read_edit_request(request, &input);
+    rc = load_job_and_edit(request, &input);
     rc = rc < 0 ? rc : jobq_queue_retry_edited(request->queue, input.job, &input.edit, flags);
     return jobq__api_reply_ok(request, finish_edit_request(request, &input, rc));
 }

@@ -12,17 +12,18 @@
 
 #include "server/api.h"
 
-enum { NEXT_RUNS = 5, QUEUE_SIZE = 129 };
+enum { SHOWN_RUNS = 5, QUEUE_NAME_SIZE = 129 };
 
 typedef struct {
-    char queue[QUEUE_SIZE];
-    size_t listed;
+    char queue[QUEUE_NAME_SIZE];
+    size_t listed; /* how many schedules of `queue` this and earlier replies have listed */
     int room;      /* how many more schedules fit into the reply */
     bool has_more; /* the reply is full or the deadline has passed, and schedules may remain */
 } list_position;
 
-/* Computes the runs after the next one. jobq_queue_next_runs would read each schedule again.
- * Returns 0 if this host does not know the time zone. */
+/* Computes the times of the runs that follow the next one, and returns their number. Returns 0 on
+ * failure, as when this host does not know the time zone. It avoids jobq_queue_next_runs, which
+ * would read each schedule from the store again. */
 static int preview_later_runs(const jobq_schedule_info *schedule, int64_t *runs_out)
 {
     jobq_conf *timing = jobq_conf_new(JOBQ_SCOPE_SCHEDULE, JOBQ_STYLE_SNAKE);
@@ -36,14 +37,14 @@ static int preview_later_runs(const jobq_schedule_info *schedule, int64_t *runs_
     if (rc == 0 && zone)
         rc = jobq_conf_set(timing, "timezone", zone, strlen(zone));
     if (rc == 0)
-        rc = jobq_schedule_preview(timing, schedule->next_run_at_ms, NEXT_RUNS - 1, runs_out);
+        rc = jobq_schedule_preview(timing, schedule->next_run_at_ms, SHOWN_RUNS - 1, runs_out);
     jobq_conf_free(timing);
     return rc < 0 ? 0 : rc;
 }
 
 static void write_schedule(jobq__json *json, const jobq_schedule_info *schedule)
 {
-    int64_t runs[NEXT_RUNS] = {schedule->next_run_at_ms};
+    int64_t runs[SHOWN_RUNS] = {schedule->next_run_at_ms};
     const int count = runs[0] > 0 ? 1 + preview_later_runs(schedule, runs + 1) : 0;
 
     jobq__json_open(json, NULL, '{');
@@ -78,6 +79,8 @@ static int write_queue(jobq__request *request, const char *name, list_position *
     return 0;
 }
 
+/* Writes the schedules from `position` on, in the order of the queues' names, until the reply is
+ * full or time runs out. It leaves `position` where the next request must continue. */
 static int write_all_queues(jobq__request *request, list_position *position)
 {
     const int64_t deadline_ms = jobq__api_deadline();
@@ -109,7 +112,7 @@ static bool parse_position(const char *text, list_position *position)
     const char *comma = strchr(text, ',');
     char *end;
 
-    if (!comma || comma - text >= QUEUE_SIZE || comma[1] < '0' || comma[1] > '9')
+    if (!comma || comma - text >= QUEUE_NAME_SIZE || comma[1] < '0' || comma[1] > '9')
         return false;
     snprintf(position->queue, sizeof(position->queue), "%.*s", (int)(comma - text), text);
     position->listed = strtoul(comma + 1, &end, 10);
@@ -121,13 +124,13 @@ static int list_schedules(jobq__request *request)
     const char *name = jobq__request_string(request, "queue");
     const char *after = jobq__request_string(request, "after");
     list_position position = {.room = jobq__api_limit(request)};
-    char next[QUEUE_SIZE + 24];
+    char next[QUEUE_NAME_SIZE + 24];
     int rc;
 
     if (position.room < 0)
         return position.room;
     if (after && !parse_position(after, &position))
-        return jobq__api_fail_after(request);
+        return jobq__api_fail_bad_cursor(request);
     jobq__json_open(request->json, "schedules", '[');
     rc = name ? write_queue(request, name, &position) : write_all_queues(request, &position);
     jobq__json_close(request->json, ']');
@@ -152,6 +155,8 @@ static int resume_schedule(jobq__request *request)
                               jobq_queue_resume_schedule(request->queue, name, strlen(name)));
 }
 
+/* Pushes the schedule's job now. If an existing job prevents that (overlap=skip or a unique key),
+ * the reply has that job's id and `pushed: false`. */
 static int run_schedule(jobq__request *request)
 {
     const char *name = request->path_parameter;

@@ -6,7 +6,8 @@
 
 #include "server/api.h"
 
-/* This does not contact the store, so that the dashboard can load while the store is down. */
+/* Replies with the server's version and settings. It does not contact the store, so that the
+ * dashboard can load while the store is down. */
 static int get_info(jobq__request *request)
 {
     const jobq_server_options *options = &request->server->options;
@@ -27,7 +28,7 @@ static void write_worker(jobq__json *json, const jobq_worker_info *worker)
 {
     jobq__json_open(json, NULL, '{');
     jobq_worker_fields(worker, JOBQ__JSON_FIELDS(json));
-    jobq__json_limit(json, "memory", worker->memory_bytes);
+    jobq__json_limit(json, "memory", worker->memory_bytes); /* null for 0 */
     jobq__json_open(json, "jobs", '[');
     for (const jobq_running_job *job = worker->jobs; job < worker->jobs + worker->job_count;
          job++) {
@@ -42,7 +43,7 @@ static void write_worker(jobq__json *json, const jobq_worker_info *worker)
     jobq__json_close(json, '}');
 }
 
-static int write_pauses(jobq__request *request)
+static int write_paused_workers(jobq__request *request)
 {
     jobq_limits *pauses = NULL;
     const int rc = jobq_queue_paused_workers(request->queue, &pauses);
@@ -81,7 +82,7 @@ static int list_workers(jobq__request *request)
     snprintf(next, sizeof(next), "%zu", end);
     jobq__json_string(json, "next", end < total ? next : NULL);
     jobq_workers_free(workers);
-    return write_pauses(request);
+    return write_paused_workers(request);
 }
 
 static int pause_worker(jobq__request *request)

@@ -11,6 +11,7 @@
 
 #include "server/api.h"
 
+/* Writes the step at which the job is suspended. `step` is NULL if there is none. */
 static void write_waiting(jobq__json *json, const jobq_step_entry *step)
 {
     if (!step) {
@@ -26,6 +27,7 @@ static void write_waiting(jobq__json *json, const jobq_step_entry *step)
     jobq__json_close(json, '}');
 }
 
+/* Lists a page of steps. The cursor (`after` and `next`) is the number of steps already listed. */
 static int list_steps(jobq__request *request)
 {
     const int limit = jobq__api_limit(request);
@@ -62,6 +64,8 @@ static int list_steps(jobq__request *request)
     return 0;
 }
 
+/* Sends the signal `name` with the body as its value, or null without a body. `key` is an optional
+ * idempotency key. The reply has `ok: false` if the job has already ended. */
 static int send_signal(jobq__request *request)
 {
     jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};

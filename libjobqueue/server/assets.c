@@ -57,6 +57,8 @@ static const char *find_built_in(const char *path, size_t *length_out)
     return NULL;
 }
 
+/* Copies a file from disk to `out`. Returns false if it is unreadable or its name starts with
+ * ".". */
 static bool write_file(const char *directory, const char *name, FILE *out)
 {
     char buffer[4096];
@@ -79,7 +81,7 @@ static bool write_file(const char *directory, const char *name, FILE *out)
 
 /* ---- the dashboard inside an application ----------------------------------------------------- */
 
-static void write_escaped(const char *text, size_t n, FILE *out)
+static void write_html_escaped(const char *text, size_t n, FILE *out)
 {
     for (size_t i = 0; i < n; i++)
         if (strchr("&<>\"'", text[i]))
@@ -91,13 +93,14 @@ static void write_escaped(const char *text, size_t n, FILE *out)
 static void write_meta(const char *name, const char *value, size_t n, FILE *out)
 {
     fprintf(out, "<meta name=\"%s\" content=\"", name);
-    write_escaped(value, n, out);
+    write_html_escaped(value, n, out);
     fputs("\" />", out);
 }
 
-/* Copies index.html and adds the application's settings. Each "./NAME.EXT" becomes
- * "BASE/assets/NAME-EXT", because web servers often keep URLs with an extension from the
- * application. */
+/* Writes index.html for a dashboard that an application serves under its own route, BASE. It adds
+ * meta tags with BASE and the CSRF token, and rewrites each link "./NAME.EXT" to
+ * "BASE/assets/NAME-EXT". Web servers often treat a URL with an extension as a static file, and
+ * would not pass it to the application. */
 static void write_application_page(const char *page, const jobq_dashboard_request *request,
                                    FILE *out)
 {
@@ -114,9 +117,9 @@ static void write_application_page(const char *page, const jobq_dashboard_reques
         if (strncmp(p, "./", 2) == 0) {
             const size_t n = strcspn(p + 2, ".");
 
-            write_escaped(request->base_path, base_length, out);
+            write_html_escaped(request->base_path, base_length, out);
             fprintf(out, "/assets/%.*s-", (int)n, p + 2);
-            p += 2 + n;
+            p += 2 + n; /* now at the dot before EXT, which the loop skips */
         } else {
             fputc(*p, out);
         }

@@ -17,13 +17,13 @@
 
 enum {
     POLL_NS = 2000000,
-    MAX_AGE_INTERVALS = 3, /* a result is shared for this many of its task's intervals */
-    COLLECT_MS = 5000      /* how long a new result waits for the client that asked for it */
+    MAX_AGE_INTERVALS = 3,  /* a result expires after this many times its task's interval_ms */
+    UNSENT_RESULT_MS = 5000 /* how long a result that no client has received counts as new */
 };
 
 static const struct {
     int (*handle)(jobq__request *request);
-    int64_t interval_ms;
+    int64_t interval_ms; /* the age at which a result is computed again */
 } kinds[JOBQ__BACKGROUND_KINDS] = {
     [JOBQ__BACKGROUND_DEAD_GROUPS] = {jobq__api_write_dead_groups, 10000},
     [JOBQ__BACKGROUND_DOCTOR] = {jobq__api_write_findings, 300000},
@@ -36,7 +36,7 @@ struct jobq__background_run {
     int (*handle)(jobq__request *request);
     jobq__request request;
     const char *hidden_fields;
-    char *text; /* the members of the reply's object */
+    char *text; /* the reply's JSON, without the outer braces */
     size_t length;
     bool has_failed, was_sent;
     int64_t ended_at_ms;
@@ -46,11 +46,11 @@ static void *run_handler(void *argument)
 {
     jobq__background_run *run = argument;
     jobq__json json = {.out = open_memstream(&run->text, &run->length),
-                       .depth = 1,
+                       .depth = 1, /* omit the outer braces */
                        .hidden_fields = run->hidden_fields};
 
     run->request.json = &json;
-    run->has_failed = true;
+    run->has_failed = true; /* unless the stream could be opened */
     if (json.out) {
         const bool is_written = run->handle(&run->request) >= 0 && !ferror(json.out);
 
@@ -86,7 +86,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
     return rc;
 }
 
-static void free_run(jobq__background_run *run)
+static void join_and_free_run(jobq__background_run *run)
 {
     if (!run)
         return;
@@ -97,17 +97,18 @@ static void free_run(jobq__background_run *run)
 
 /* If the background run has finished, its result replaces the previous one in task->latest.
  * Returns true if no run is in progress. */
-static bool collect_run(jobq__background_task *task)
+static bool collect_finished_run(jobq__background_task *task)
 {
     if (task->running && atomic_load(&task->running->is_finished)) {
-        free_run(task->latest);
+        join_and_free_run(task->latest);
         task->latest = task->running;
         task->running = NULL;
     }
     return !task->running;
 }
 
-/* A run seems to end in the future if the clock has been set back. */
+/* Whether the run (may be NULL) ended less than `limit_ms` ago. If the clock has been set back, the
+ * age can be negative, and the run counts as old. */
 static bool is_younger_than(const jobq__background_run *run, int64_t limit_ms)
 {
     const int64_t age_ms = run ? jobq__clock_wall_ms() - run->ended_at_ms : -1;
@@ -122,11 +123,14 @@ static void write_result(jobq__request *request, jobq__background_run *run)
     run->was_sent = true;
 }
 
-void jobq__background_prepare(jobq__server *server, jobq__background_kind kind)
+/* Starts a run if the latest result is old. A small store needs none, because requests can compute
+ * their replies quickly. Neither does a dashboard embedded in an application, which has no
+ * threads. */
+void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind)
 {
     jobq__background_task *task = &server->tasks[kind];
 
-    if (server->embedded || !collect_run(task))
+    if (server->embedded || !collect_finished_run(task))
         return;
     if (is_younger_than(task->latest, kinds[kind].interval_ms))
         return;
@@ -135,12 +139,13 @@ void jobq__background_prepare(jobq__server *server, jobq__background_kind kind)
         start_run(server, kind);
 }
 
-bool jobq__background_reply(jobq__request *request, jobq__background_kind kind)
+/* Writes the latest result and returns true, or returns false if there is no usable one. */
+bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_kind kind)
 {
     jobq__server *server = request->server;
     jobq__background_run *run;
 
-    jobq__background_prepare(server, kind);
+    jobq__background_start_if_due(server, kind);
     run = server->tasks[kind].latest;
     if (!is_younger_than(run, MAX_AGE_INTERVALS * kinds[kind].interval_ms) || run->has_failed)
         return false;
@@ -152,13 +157,16 @@ bool jobq__background_reply(jobq__request *request, jobq__background_kind kind)
     return true;
 }
 
+/* Waits briefly for a new result, starting a run if necessary. Returns 1 after writing it, 0 if the
+ * run is still in progress, or an error code. After 0, the client repeats its request. A run that
+ * has finished in between is then used instead of starting another. */
 int jobq__background_await(jobq__request *request, jobq__background_kind kind)
 {
     const int64_t deadline_ms = jobq__api_deadline();
     jobq__background_task *task = &request->server->tasks[kind];
-    const bool is_running = !collect_run(task);
+    const bool is_running = !collect_finished_run(task);
     const bool has_new_result =
-        is_younger_than(task->latest, COLLECT_MS) && !task->latest->was_sent;
+        is_younger_than(task->latest, UNSENT_RESULT_MS) && !task->latest->was_sent;
 
     if (!is_running && !has_new_result) {
         const int rc = start_run(request->server, kind);
@@ -167,12 +175,14 @@ int jobq__background_await(jobq__request *request, jobq__background_kind kind)
             return rc;
     }
 
-    while (!collect_run(task)) {
+    while (!collect_finished_run(task)) {
         if (jobq__api_is_past(deadline_ms))
             return 0;
         nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
     }
     if (task->latest->has_failed) {
+        /* The next request will start a new run. Only the health checks are awaited, and they fail
+         * only for lack of memory. */
         task->latest->was_sent = true;
         return JOBQ_ENOMEM;
     }
@@ -183,7 +193,7 @@ int jobq__background_await(jobq__request *request, jobq__background_kind kind)
 void jobq__background_stop(jobq__server *server)
 {
     for (size_t i = 0; i < JOBQ__BACKGROUND_KINDS; i++) {
-        free_run(server->tasks[i].running);
-        free_run(server->tasks[i].latest);
+        join_and_free_run(server->tasks[i].running);
+        join_and_free_run(server->tasks[i].latest);
     }
 }

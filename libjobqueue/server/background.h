@@ -10,11 +10,12 @@
 #include "server/request.h"
 
 /* Starts the task if the store is large and the task's interval has passed. */
-void jobq__background_prepare(jobq__server *server, jobq__background_kind kind);
+void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind);
 
-/* Calls jobq__background_prepare. If the store is large, and the latest result is recent and newer
- * than the last change by a request, writes it as the reply and returns true. */
-bool jobq__background_reply(jobq__request *request, jobq__background_kind kind);
+/* Writes the latest result as the reply and returns true, provided that the store is large, the
+ * result is recent, and no request has changed the store since. Also starts the task if it is
+ * due. */
+bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_kind kind);
 
 /* Replies with a new result, which it waits for until the request's deadline. Returns 1, 0 if the
  * client must repeat its request to get the result, or an error code. */

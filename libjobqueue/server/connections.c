@@ -17,7 +17,7 @@
 
 enum { FIRST_REQUEST_SECONDS = 10, NEXT_REQUEST_SECONDS = 75, MAX_INPUT_BYTES = 64 * 1024 };
 
-/* evhttp then reads the end of the stream and frees the connection. */
+/* Shuts the socket down. evhttp then reads the end of the stream and frees the connection. */
 static void disconnect(struct bufferevent *socket)
 {
     shutdown(jobq__ev.bufferevent_getfd(socket), SHUT_RDWR);
@@ -47,7 +47,8 @@ static void close_at(jobq__connections *connections, size_t i)
     jobq__ev.bufferevent_decref(socket);
 }
 
-/* bufferevent_free clears the callbacks, even if other references remain. */
+/* Whether evhttp is done with the socket. It then calls bufferevent_free, which clears the
+ * callbacks even though our reference keeps the object alive. */
 static bool is_released(struct bufferevent *socket)
 {
     bufferevent_event_cb on_event = NULL;
@@ -63,7 +64,8 @@ static void close_finished(jobq__connections *connections)
             close_at(connections, i);
 }
 
-/* evhttp's size limits do not cover what a client sends while a reply is being written. */
+/* Disconnects a client that has sent too much unprocessed input. evhttp's own size limits do not
+ * cover what a client sends while a reply is being written. */
 static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *change, void *socket)
 {
     (void)change;
@@ -79,13 +81,15 @@ struct bufferevent *jobq__connections_add(jobq__connections *connections, struct
         return NULL;
     close_finished(connections);
     if (connections->count == JOBQ__MAX_CONNECTIONS)
-        close_at(connections, 0);
+        close_at(connections, 0); /* the one that has been idle longest */
     jobq__ev.evbuffer_add_cb(jobq__ev.bufferevent_get_input(socket), limit_input, socket);
     jobq__ev.bufferevent_incref(socket);
     append(connections, socket, FIRST_REQUEST_SECONDS);
     return socket;
 }
 
+/* Restarts the connection's timeout and moves it to the end of the list, as the most recently
+ * used. */
 void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket)
 {
     for (size_t i = 0; i < connections->count; i++)
@@ -95,7 +99,8 @@ void jobq__connections_renew(jobq__connections *connections, const struct buffer
         }
 }
 
-/* Counting ticks instead of reading a clock does not charge clients for a slow handler. */
+/* Runs once a second and closes the connections that have timed out. It counts calls instead of
+ * reading a clock, so that clients do not time out while a slow handler blocks the event loop. */
 void jobq__connections_tick(jobq__connections *connections)
 {
     for (size_t i = 0; i < connections->count; i++)

@@ -18,9 +18,10 @@ static void free_sampler(void *sampler)
     jobq__sampler_stop(sampler);
 }
 
-/* The sampler caches the job counts (sampler.h). It is attached to the queue's connection, so that
- * it lasts from one request to the next. Returns NULL if out of memory. */
-static jobq__sampler *find_sampler(jobq_queue *queue)
+/* Returns the sampler, which caches the job counts (sampler.h), or NULL if out of memory. It is
+ * stored with the queue's connection, so that it lasts from one request to the next. It is
+ * "inline": it counts during requests instead of on a thread. */
+static jobq__sampler *get_or_create_sampler(jobq_queue *queue)
 {
     jobq__sampler *sampler = jobq_queue_attachment(queue);
 
@@ -49,7 +50,7 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
         .queue = queue,
         .options = {.read_only = request->read_only, .hide_payloads = request->hide_payloads},
         .embedded = request,
-        .sampler = find_sampler(queue),
+        .sampler = get_or_create_sampler(queue),
     };
     const size_t size = strlen(request->target) + sizeof("/");
     char *target = malloc(size);
@@ -61,15 +62,16 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
         .body_length = request->body_length,
     };
     jobq__http_reply reply = {0};
-    bool complete = server.sampler && target;
+    bool has_memory = server.sampler && target;
 
-    if (complete) {
+    if (has_memory) {
+        /* The target (the path and query string) may lack the slash that the router needs. */
         snprintf(target, size, "%s%s", *request->target == '/' ? "" : "/", request->target);
-        complete = jobq__router_handle(&server, &http, &reply);
+        has_memory = jobq__router_handle(&server, &http, &reply);
     }
 
     free(target);
-    if (!complete) {
+    if (!has_memory) {
         free(reply.body);
         return jobq__error_nomem();
     }

@@ -18,7 +18,7 @@
 
 #if JOBQ__HAVE_LIBEVENT
 
-/* Both are buffered before the token is checked, so they are small. */
+/* These limits are small, because a request is buffered before its access token is checked. */
 enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 32 * 1024 };
 
 /* SIGPIPE is handled so that a client that disconnects does not end the process. */
@@ -33,6 +33,8 @@ typedef struct {
     jobq__connections connections;
 } event_loop;
 
+/* Returns the method as the router expects it: HEAD counts as GET, and "" is any unsupported
+ * one. */
 static const char *method_name(enum evhttp_cmd_type method)
 {
     if (method == EVHTTP_REQ_GET || method == EVHTTP_REQ_HEAD)
@@ -72,7 +74,8 @@ static bool send_reply(struct evhttp_request *request, const jobq__http_reply *r
         failed |= jobq__ev.evhttp_add_header(headers, header->name, header->value);
     if (reply->header_name)
         failed |= jobq__ev.evhttp_add_header(headers, reply->header_name, reply->header_value);
-    /* For some other methods, evhttp would take the body for the next request. */
+    /* evhttp does not read the request body of some methods, and would parse it as the next
+     * request. Closing the connection prevents that. */
     if (method != EVHTTP_REQ_GET && method != EVHTTP_REQ_POST)
         failed |= jobq__ev.evhttp_add_header(headers, "Connection", "close");
     if (!failed && method != EVHTTP_REQ_HEAD)
@@ -88,11 +91,12 @@ static void on_request(struct evhttp_request *request, void *user_data)
     event_loop *loop = user_data;
     const jobq__http_request http = read_request(request);
     struct evhttp_connection *connection = jobq__ev.evhttp_request_get_connection(request);
+    const bool is_body_lost = http.body_length > 0 && !http.body; /* for lack of memory */
     jobq__http_reply reply = {0};
 
     jobq__connections_renew(&loop->connections,
                             jobq__ev.evhttp_connection_get_bufferevent(connection));
-    if ((http.body_length > 0 && !http.body) || !jobq__router_handle(loop->server, &http, &reply) ||
+    if (is_body_lost || !jobq__router_handle(loop->server, &http, &reply) ||
         !send_reply(request, &reply))
         jobq__ev.evhttp_send_error(request, HTTP_INTERNAL, "Out of memory");
     free(reply.body);
@@ -124,7 +128,7 @@ static bool open_loop(event_loop *loop)
     if (!loop->http)
         return false;
 
-    /* The router answers an unsupported method with 405, whereas evhttp would send 501. */
+    /* Let every method through. The router rejects with 405, whereas evhttp would send 501. */
     jobq__ev.evhttp_set_allowed_methods(loop->http, UINT16_MAX);
     jobq__ev.evhttp_set_max_headers_size(loop->http, MAX_HEADER_BYTES);
     jobq__ev.evhttp_set_max_body_size(loop->http, MAX_BODY_BYTES);
@@ -178,7 +182,7 @@ int jobq__http_run(jobq__server *server, int listener, const char *url)
 {
     (void)url;
     close(listener);
-    return jobq__libevent_load(server);
+    return jobq__libevent_load(server); /* reports that this build has no server */
 }
 
 #endif

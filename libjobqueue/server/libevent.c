@@ -40,6 +40,7 @@ int jobq__libevent_load(const jobq__server *server)
     char bundled[PATH_MAX];
     void *library = NULL;
 
+    /* A self-contained package brings its own copy, which is preferred to the system's. */
     if (jobq__bundled_path("_libevent/libevent-2.1.so.7", bundled, sizeof(bundled)))
         library = dlopen(bundled, RTLD_NOW | RTLD_LOCAL);
     for (size_t i = 0; !library && i < JOBQ_ARRAY_LENGTH(file_names); i++)

@@ -69,7 +69,8 @@ extern jobq__libevent jobq__ev;
 #define JOBQ__HAVE_LIBEVENT 0
 #endif
 
-/* Returns 0, or reports an error and returns JOBQ_EUNSUPPORTED. */
+/* Loads libevent and fills jobq__ev. Returns 0, or reports an error and returns
+ * JOBQ_EUNSUPPORTED. */
 int jobq__libevent_load(const jobq__server *server);
 
 #endif

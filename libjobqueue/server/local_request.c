@@ -51,7 +51,8 @@ static bool is_private_ipv6(const struct in6_addr *address)
            (bytes[0] & 0xfe) == 0xfc;
 }
 
-/* A name without a dot is "localhost", or that of a machine or container. */
+/* Whether a host name is in one of local_domains or has no dot, like "localhost" and the names of
+ * machines and containers. */
 static bool is_local_name(const char *name)
 {
     for (const char *dot = strchr(name, '.'); dot; dot = strchr(dot + 1, '.'))
@@ -79,7 +80,9 @@ static bool is_local(const char *item)
                                                     : is_local_name(host);
 }
 
-/* The keywords of Forwarded, such as "for" and "https", pass as names without a dot. */
+/* Returns 0 if every name and address in a header's value is local. Otherwise sets an error that
+ * names the header (`source`). A value such as "for=10.0.0.1;proto=https" needs no real parser,
+ * because "for", "proto" and "https" have no dot and so count as local names. */
 static int check_items(const char *source, const char *list)
 {
     static const char separators[] = ",;=\" \t";
@@ -98,6 +101,8 @@ static int check_items(const char *source, const char *list)
     return 0;
 }
 
+/* Returns 0, or JOBQ_EINVAL if the value shows that the request is not local. If `header` is NULL,
+ * `value` is the peer's address, which nginx gives as "unix:" for a Unix socket. */
 int jobq_dashboard_check_local(const char *header, const char *value)
 {
     jobq__error_clear();

@@ -5,7 +5,7 @@
  * cached copy of all counts and metrics, which the sampler keeps up to date (sampler.h).
  *
  * A "minute" is a number of minutes since the Unix epoch. The backlog is the number of waiting and
- * reserved jobs.
+ * running ("reserved") jobs. A queue is "served" if some worker takes jobs from it.
  */
 #include <jobqueue/error.h>
 #include <string.h>
@@ -43,21 +43,23 @@ static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
 /* The time axis: `points` intervals of `step` minutes. */
 typedef struct {
     int64_t first_minute, current_minute, step, points;
-} period;
+} time_axis;
 
-/* Intervals start at multiples of the step, so that past points do not change between requests. */
-static period choose_period(int64_t minutes)
+/* Divides the last `minutes` into at most MAX_POINTS intervals. They start at multiples of the
+ * step, so that past points do not change between requests. */
+static time_axis choose_axis(int64_t minutes)
 {
-    period axis = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
-                   .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
+    time_axis axis = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
+                      .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
 
     axis.points = minutes / axis.step;
     axis.first_minute = (axis.current_minute / axis.step - axis.points + 1) * axis.step;
     return axis;
 }
 
-/* Bucket i counts the durations up to 2^i ms. This interpolates within a bucket, as Prometheus
- * does. Returns -1 for an empty histogram. */
+/* Estimates a percentile (`fraction` is 0.95 for p95) of a histogram whose bucket i counts the
+ * durations from 2^(i-1) to 2^i ms. It interpolates within a bucket, as Prometheus does. Returns -1
+ * for an empty histogram. */
 static double estimate_percentile_ms(const int64_t *buckets, double fraction)
 {
     double rank = 0, lower_ms = 0, upper_ms = 1;
@@ -107,7 +109,8 @@ typedef struct {
 
 /* Reads the past backlogs of the queue `name`, or of all queues if that is NULL. The latter is
  * slow, so its result is cached until the next minute. */
-static int read_backlogs(jobq__request *request, const char *name, period axis, jobq__backlogs *out)
+static int read_backlogs(jobq__request *request, const char *name, time_axis axis,
+                         jobq__backlogs *out)
 {
     jobq__backlogs *cached = &request->server->backlogs;
     int rc;
@@ -127,8 +130,9 @@ static int read_backlogs(jobq__request *request, const char *name, period axis, 
     return rc;
 }
 
-/* Writes one point and adds its metrics to `total`. A `backlog` of -1 selects the last one that was
- * recorded in the interval. */
+/* Writes the chart's point for an interval, and adds its metrics to `total`. `backlog` is the
+ * current count if the interval includes the present. For a past interval it is -1, and the point
+ * shows the last backlog that workers recorded in it, or null if they recorded none. */
 static void write_point(jobq__json *json, const series_source *source, int64_t first_minute,
                         int64_t last_minute, int64_t backlog, jobq_metrics *total)
 {
@@ -152,9 +156,11 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     jobq__json_close(json, '}');
 }
 
-/* Whether some worker seems to take jobs from the queue. A framework's own worker lists no queues
- * and holds no job between two jobs, so a job that finished in the last minute also counts. If no
- * job is ready, the jobs may be waiting for a limit, so the whole hour counts. */
+/* Whether a job of the queue is running or has recently finished. This reveals workers that do not
+ * announce their queues, such as a framework's own worker.
+ *
+ * If jobs are ready, a worker should have finished one in the last minute. If none are, it may have
+ * had nothing to do, for example because of a rate limit, so the last hour counts. */
 static bool has_recent_work(const jobq__queue_sample *queue)
 {
     const int64_t recent_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS -
@@ -175,11 +181,13 @@ static bool is_unserved(const jobq__queue_sample *queue)
            !has_recent_work(queue) && !queue->stats[JOBQ_STAT_PAUSED];
 }
 
+/* Writes `served`. The list of workers decides if one of them names the queue, or if all of them
+ * name their queues. Otherwise the queue's activity decides, and null means that it is unknown. */
 void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const char *name)
 {
     const jobq__queue_sample *queue = jobq__snapshot_find(snapshot, name);
 
-    if (queue && (queue->workers > 0 || !snapshot->has_unlisted_queues))
+    if (queue && (queue->workers > 0 || !snapshot->has_worker_with_unknown_queues))
         jobq__json_bool(json, "served", queue->workers > 0);
     else if (queue && (has_recent_work(queue) || is_unserved(queue)))
         jobq__json_bool(json, "served", has_recent_work(queue));
@@ -188,7 +196,7 @@ void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const 
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const series_source *source, period axis)
+                           const series_source *source, time_axis axis)
 {
     jobq_metrics total = {0};
     int64_t stats[JOBQ_STATS];
@@ -224,14 +232,15 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_close(json, '}');
 }
 
+/* Replies with the charts of the last hour, 6 hours or day, for one queue or for all. */
 static int get_overview(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");
     const jobq__snapshot *snapshot;
-    jobq_metrics *list = NULL;
+    jobq_metrics *per_minute = NULL;
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
-    period axis;
+    time_axis axis;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = jobq__request_minutes(request, &minutes);
@@ -239,32 +248,33 @@ static int get_overview(jobq__request *request)
     if (rc == 0 && minutes != 60 && minutes != 360 && minutes != 1440)
         rc = jobq__request_fail(request, 400, "invalid_argument",
                                 "minutes must be 60, 360 or 1440, got %lld", (long long)minutes);
-    /* A day of histograms for each queue would take too much memory. Reading those of one queue
-     * takes the same time however many jobs it has. */
+    /* To save memory, the snapshot has a day of metrics only for the sum of all queues. Those of
+     * one queue are read from the store, which takes the same time however many jobs it has. */
     if (rc == 0 && name)
-        rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &list, &count);
-    axis = choose_period(minutes);
+        rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &per_minute, &count);
+    axis = choose_axis(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, axis, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
-        jobq_metrics_free(list);
+        jobq_metrics_free(per_minute);
         return rc;
     }
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
         const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const series_source one = {list, count, &backlogs};
+        const series_source one = {per_minute, count, &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one : &all, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
         jobq__sampler_unlock(request->server->sampler);
     }
-    jobq_metrics_free(list);
+    jobq_metrics_free(per_minute);
     jobq_limits_free(pauses);
-    /* The dashboard opens with the overview, so the other pages are ready when they are needed. */
+    /* The dashboard opens with the overview. Start computing the slow replies of its other pages
+     * now, so that they are ready when the user gets there. */
     for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
-        jobq__background_prepare(request->server, (jobq__background_kind)kind);
+        jobq__background_start_if_due(request->server, (jobq__background_kind)kind);
     return snapshot ? 0 : JOBQ_ECONNECT;
 }
 
@@ -292,6 +302,8 @@ static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
     jobq__json_close(json, '}');
 }
 
+/* Lists a page of the queues whose names contain `search`. The cursor (`after` and `next`) is the
+ * last name listed. The loop continues beyond the page to count all matches. */
 static int list_queues(jobq__request *request)
 {
     const char *search = jobq__request_string(request, "search");
@@ -299,7 +311,7 @@ static int list_queues(jobq__request *request)
     const char *last = NULL;
     const jobq__snapshot *snapshot;
     const int limit = jobq__api_limit(request);
-    int64_t total = 0, remaining = 0;
+    int64_t total = 0, after_cursor = 0;
 
     if (limit < 0)
         return JOBQ_EINVAL;
@@ -316,8 +328,8 @@ static int list_queues(jobq__request *request)
         total++;
         if (after && strcmp(queue->name, after) <= 0)
             continue;
-        remaining++;
-        if (remaining > limit)
+        after_cursor++;
+        if (after_cursor > limit)
             continue;
         write_queue(request->json, snapshot, queue);
         last = queue->name;
@@ -325,7 +337,7 @@ static int list_queues(jobq__request *request)
 
     jobq__json_close(request->json, ']');
     jobq__json_int(request->json, "total", total);
-    jobq__json_string(request->json, "next", remaining > limit ? last : NULL);
+    jobq__json_string(request->json, "next", after_cursor > limit ? last : NULL);
     write_sample_time(request->json, snapshot);
     jobq__sampler_unlock(request->server->sampler);
     return 0;
@@ -333,7 +345,8 @@ static int list_queues(jobq__request *request)
 
 /* ---- the health check ------------------------------------------------------------------------ */
 
-/* Anyone may call this, so it neither queries the store nor repeats the store's error message. */
+/* Reports whether the store was up at the sampler's last check. This route needs no access token,
+ * so it neither queries the store nor reveals the store's error message. */
 static int get_health(jobq__request *request)
 {
     jobq__sampler *sampler = request->server->sampler;

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Serves /metrics in Prometheus's text format from the sampler's snapshot. The metrics are listed
- * in doc/operations/prometheus.md. The format requires the samples of one metric to be adjacent.
+ * Serves /metrics in Prometheus's text format. doc/operations/prometheus.md lists the metrics.
+ *
+ * The values come from the snapshot, a cache that a background thread fills by reading ("sampling")
+ * the store. A jobq__queue_sample is the cached data of one queue. The format requires the lines of
+ * one metric to be adjacent, so the output is ordered by metric and then by queue.
  */
 #include <inttypes.h>
 #include <jobqueue/sys/array.h>
@@ -13,16 +16,18 @@ static void print_header(FILE *out, const char *metric, const char *type, const 
     fprintf(out, "# HELP jobqueue_%s %s\n# TYPE jobqueue_%s %s\n", metric, help, metric, type);
 }
 
-/* Unlike "%f", this does not depend on the locale. */
+/* Prints milliseconds as seconds, or 0 if negative. Unlike "%f", it does not depend on the
+ * locale. */
 static void print_seconds(FILE *out, int64_t ms)
 {
     ms = ms > 0 ? ms : 0;
     fprintf(out, "%" PRId64 ".%03" PRId64, ms / 1000, ms % 1000);
 }
 
-/* Prints a sample up to the end of its `queue` label. The caller closes the braces. */
-static void begin_sample(FILE *out, const char *metric, const char *suffix,
-                         const jobq__queue_sample *queue)
+/* Prints `jobqueue_METRICSUFFIX{queue="NAME"`. The caller adds further labels, "}" and the
+ * value. */
+static void begin_line(FILE *out, const char *metric, const char *suffix,
+                       const jobq__queue_sample *queue)
 {
     fprintf(out, "jobqueue_%s%s{queue=\"", metric, suffix);
     /* The library has validated the name: it is UTF-8 and contains no newline. */
@@ -34,12 +39,12 @@ static void begin_sample(FILE *out, const char *metric, const char *suffix,
     fputc('"', out);
 }
 
-/* ---- the samples of one queue ---------------------------------------------------------------- */
+/* ---- the metrics of one queue ---------------------------------------------------------------- */
 
 typedef struct queue_metric {
     const char *name, *type;
     void (*print)(FILE *out, const struct queue_metric *metric, const jobq__queue_sample *queue);
-    size_t offset; /* for print_field: of an int64_t in the sample */
+    size_t offset; /* where print_field finds its int64_t in jobq__queue_sample; otherwise 0 */
     const char *help;
 } queue_metric;
 
@@ -53,14 +58,14 @@ static void print_states(FILE *out, const queue_metric *metric, const jobq__queu
                   {"dead", JOBQ_STAT_DEAD},       {"cancelled", JOBQ_STAT_CANCELLED}};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states); i++) {
-        begin_sample(out, metric->name, "", queue);
+        begin_line(out, metric->name, "", queue);
         fprintf(out, ",state=\"%s\"} %" PRId64 "\n", states[i].name, queue->stats[states[i].stat]);
     }
 }
 
 static void print_age(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
-    begin_sample(out, metric->name, "", queue);
+    begin_line(out, metric->name, "", queue);
     fputs("} ", out);
     print_seconds(out, queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
     fputc('\n', out);
@@ -70,11 +75,12 @@ static void print_field(FILE *out, const queue_metric *metric, const jobq__queue
 {
     const void *value = (const char *)queue + metric->offset;
 
-    begin_sample(out, metric->name, "", queue);
+    begin_line(out, metric->name, "", queue);
     fprintf(out, "} %" PRId64 "\n", *(const int64_t *)value);
 }
 
-/* An empty histogram is omitted, so that idle queues do not add 50 time series each. */
+/* Prints a histogram whose bucket i has the upper bound 2^i ms. An empty one is omitted, so that
+ * idle queues do not add 50 time series each. */
 static void print_histogram(FILE *out, const char *metric, const jobq__queue_sample *queue,
                             const int64_t *buckets, int64_t sum_us)
 {
@@ -87,7 +93,7 @@ static void print_histogram(FILE *out, const char *metric, const jobq__queue_sam
 
     for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++) {
         cumulative += buckets[i];
-        begin_sample(out, metric, "_bucket", queue);
+        begin_line(out, metric, "_bucket", queue);
         fputs(",le=\"", out);
         if (i + 1 < JOBQ_RUN_BUCKETS)
             print_seconds(out, (int64_t)1 << i);
@@ -96,9 +102,9 @@ static void print_histogram(FILE *out, const char *metric, const jobq__queue_sam
         fprintf(out, "\"} %" PRId64 "\n", cumulative);
     }
 
-    begin_sample(out, metric, "_sum", queue);
+    begin_line(out, metric, "_sum", queue);
     fprintf(out, "} %" PRId64 ".%06" PRId64 "\n", sum_us / 1000000, sum_us % 1000000);
-    begin_sample(out, metric, "_count", queue);
+    begin_line(out, metric, "_count", queue);
     fprintf(out, "} %" PRId64 "\n", total);
 }
 
@@ -114,7 +120,9 @@ static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue
 
 #define FIELD(member) offsetof(jobq__queue_sample, member)
 
-/* JOBQ_METRIC_PUSHED is missing because it is added to past minutes, which are not read again. */
+/* There is no counter of pushed jobs. A push is only counted when a worker receives the job, but
+ * under the minute of the push. The cache does not read old minutes again, so it would miss
+ * some. */
 static const queue_metric queue_metrics[] = {
     {"jobs", "gauge", print_states, 0, "Jobs in the queue, by state."},
     {"oldest_ready_age_seconds", "gauge", print_age, 0,

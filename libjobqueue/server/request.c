@@ -13,6 +13,8 @@
 #include "util/duration.h"
 #include "util/str.h"
 
+/* Records an error reply, unless the request already has one. Always returns JOBQ_EINVAL, which
+ * only tells the callers that the request has failed. */
 int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
 {
     va_list args;
@@ -46,17 +48,20 @@ static int status_of_error(int rc)
     return 500;
 }
 
+/* Records the error reply for the result `rc` of a library call, and returns `rc`. The thread's
+ * last error supplies the message, unless it has another code and so belongs to another call. */
 int jobq__request_fail_library(jobq__request *request, int rc)
 {
     const jobq_error *error = jobq_error_last();
-    bool described = jobq_error_code(error) == rc;
+    bool has_details = jobq_error_code(error) == rc;
     int status = status_of_error(rc);
 
-    /* JOBQ_ECONF is also the code for an invalid option, which then is the error's subject. */
-    if (rc == JOBQ_ECONF && described && *jobq_error_subject(error) && !*jobq_error_driver(error))
+    /* JOBQ_ECONF normally means that the store is misconfigured (503). If the error names an option
+     * (its subject) and does not come from a driver, the client has sent a bad value. */
+    if (rc == JOBQ_ECONF && has_details && *jobq_error_subject(error) && !*jobq_error_driver(error))
         status = 400;
     jobq__request_fail(request, status, status == 503 ? "store_unavailable" : jobq_error_name(rc),
-                       "%s", described ? jobq_error_message(error) : jobq_error_name(rc));
+                       "%s", has_details ? jobq_error_message(error) : jobq_error_name(rc));
     return rc;
 }
 
@@ -95,7 +100,9 @@ int jobq__request_parse_query(jobq__request *request, char *query)
     return 0;
 }
 
-int jobq__request_check_change(jobq__request *request, const jobq__route *route)
+/* Rejects unknown and empty parameters of a POST. Ignoring a mistyped filter would apply the action
+ * to more jobs than intended. */
+int jobq__request_check_post_parameters(jobq__request *request, const jobq__route *route)
 {
     const char *allowed = route->parameters;
 
@@ -105,7 +112,7 @@ int jobq__request_check_change(jobq__request *request, const jobq__route *route)
             return jobq__request_fail(request, 400, "invalid_argument",
                                       "unknown parameter \"%.100s\"; this action accepts %s",
                                       request->params[i].name, allowed ? allowed : "none");
-    /* A script's unset variable must not select all queues, or the queue instead of a group. */
+    /* For example, "?queue=$NAME" in a script must not select all queues if NAME is unset. */
     for (size_t i = 0; i < request->param_count; i++)
         if (!*request->params[i].value)
             return jobq__request_fail(request, 400, "invalid_argument",

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The interface between the router and the handlers. A module exports a table of routes, which
- * router.c lists. The router has checked the token, the origin and read-only mode before it calls a
- * handler, and it logs every change, which is a POST. Parameters are always in the query string.
- * An application's data belongs in the body, because URLs are logged.
+ * The interface between the HTTP router and the handlers. A module exports a table of routes, which
+ * router.c lists. The router checks the access token, the origin and read-only mode before it calls
+ * a handler. Only POST requests change the store, and the router logs their URLs.
+ *
+ * Parameters are always in the query string. An application's data, such as a job's arguments,
+ * belongs in the body, so that it is not logged.
  */
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
@@ -18,14 +20,14 @@ enum { JOBQ__REQUEST_MAX_PARAMS = 24 };
 
 typedef struct {
     jobq__server *server;
-    jobq_queue *queue; /* server->queue */
+    jobq_queue *queue; /* the handle of the store, which gives access to all named queues */
     /* The path segment that matched "{...}" in the route, or NULL. Like the values of parameters,
      * it is percent-decoded, not empty and contains no NUL byte, but may be invalid UTF-8. */
     const char *path_parameter;
     const void *body; /* may be NULL if the length is 0 */
     size_t body_length;
     char job_name[JOBQ_JOB_NAME_SIZE]; /* "mail.send", if the request abbreviates it as "send" */
-    const char *client;                /* as in jobq__http_request */
+    const char *client;                /* the peer's address, or the signed-in user */
 
     /* The reply. The router opens the outermost JSON object before the handler runs and closes it
      * afterwards. If the route has a `content_type`, the handler writes to `out` instead. */
@@ -50,9 +52,9 @@ typedef struct {
      * an invalid argument, 404 for JOBQ_ENOTFOUND, 409 for a conflict, 503 for a store error. */
     int (*handle)(jobq__request *request);
     bool no_token;            /* anyone may call it */
-    bool never_blocks;        /* the handler does not use the event loop's store connection */
+    bool never_blocks;        /* it does not wait for the store, so it may run while that hangs */
     const char *content_type; /* NULL for JSON */
-    /* The parameters that a change accepts, separated by ", "; NULL if it has none. */
+    /* The parameters that a POST accepts, separated by ", "; NULL if it has none. */
     const char *parameters;
 } jobq__route;
 
@@ -60,8 +62,9 @@ typedef struct {
  * If a request fails several times, the first error is sent. */
 int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
     JOBQ_PRINTF(4, 5);
-/* Records the error reply for the result `rc` of a library call and returns `rc`. It is needed only
- * before another library call, which would clear the last error. */
+/* Records the error reply for the result `rc` of a library call and returns `rc`. A handler can
+ * usually just return `rc`. It must call this first if it makes another library call before it
+ * returns, because that would clear the error's message. */
 int jobq__request_fail_library(jobq__request *request, int rc);
 
 /* Returns the value of a query parameter, or NULL if it is missing or empty. */
@@ -86,8 +89,8 @@ int jobq__request_bool(jobq__request *request, const char *name,
 
 /* For the router: splits and decodes a query string in place. Fails like the functions above. */
 int jobq__request_parse_query(jobq__request *request, char *query);
-/* For the router: fails if a change has a parameter that `route` does not list, or an empty
+/* For the router: fails if a POST has a parameter that `route` does not list, or an empty
  * one. Ignoring a mistyped filter would apply the change to more jobs than intended. */
-int jobq__request_check_change(jobq__request *request, const jobq__route *route);
+int jobq__request_check_post_parameters(jobq__request *request, const jobq__route *route);
 
 #endif

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks a request, finds its route or static file, runs the handler and logs changes.
+ * Checks an HTTP request, finds its route or static file, and runs the handler. The reply is built
+ * in memory, so that an error can replace it. POST requests, which change the store, are logged.
  *
  * It serves both `jobqueue serve` and a dashboard that is embedded in an application. The latter
- * skips the checks of the token, host and origin, because the application has authorized the
- * request. A change is a POST. The reply is built in memory, so that an error can replace it.
+ * skips the checks of the access token, host and origin, because the application has authorized the
+ * request.
+ *
+ * As in HTTP, the "target" is the path with the query string. Functions that return int return 0,
+ * or a negative value after recording an error reply in the request.
  */
 #include "server/router.h"
 
@@ -56,16 +60,17 @@ typedef struct {
     jobq__http_reply *reply;
     jobq__request request;
     char target[MAX_TARGET_BYTES + 1]; /* a copy that is split and decoded in place */
-    char *path, *query;                /* the path does not include the prefix */
-    bool is_change;
+    char *path, *query;                /* parts of `target`; the path omits --path-prefix */
+    bool is_change; /* an authenticated POST to a route; it is logged even if it fails */
 } http_call;
 
-static void add_header(jobq__http_reply *reply, const char *name, const char *value)
+static void set_extra_header(jobq__http_reply *reply, const char *name, const char *value)
 {
     reply->header_name = name;
     snprintf(reply->header_value, sizeof(reply->header_value), "%s", value);
 }
 
+/* Sets call->path and call->query. */
 static int split_target(http_call *call)
 {
     const jobq__server *server = call->request.server;
@@ -103,7 +108,8 @@ static bool matches(const char *pattern, const char *path)
     return length > 0 && strcmp(pattern + strcspn(pattern, "}") + 1, path + start + length) == 0;
 }
 
-/* If the path has no route for this method, returns one for another method, or else NULL. */
+/* Returns the route for the method and path, or NULL if the path is unknown. If only the method
+ * differs, it still returns the route, so that the reply is 405 instead of 404. */
 static const jobq__route *find_route(const char *method, const char *path)
 {
     const jobq__route *other = NULL;
@@ -119,9 +125,12 @@ static const jobq__route *find_route(const char *method, const char *path)
     return other;
 }
 
-/* The segment is decoded after matching, so that a name may contain an encoded slash. Web servers
- * and frameworks decode or reject those, so the embedded page encodes "/" and "%" twice. */
-static int decode_segment(http_call *call, const jobq__route *route)
+/* Sets request.path_parameter to the segment that matched the route's placeholder, if it has one.
+ *
+ * The segment is decoded after matching, so that a name may contain an encoded slash. Web servers
+ * and frameworks decode or reject those, so an embedded dashboard's page encodes "/" and "%" twice,
+ * and the segment is decoded twice. */
+static int read_path_parameter(http_call *call, const jobq__route *route)
 {
     const size_t start = strcspn(route->path, "{");
     char *segment = call->path + start;
@@ -141,7 +150,7 @@ static int require_method(http_call *call, const char *method)
 {
     if (strcmp(call->http->method, method) == 0)
         return 0;
-    add_header(call->reply, "Allow", strcmp(method, "GET") == 0 ? "GET, HEAD" : method);
+    set_extra_header(call->reply, "Allow", strcmp(method, "GET") == 0 ? "GET, HEAD" : method);
     return jobq__request_fail(&call->request, 405, "method_not_allowed", "this path requires %s",
                               method);
 }
@@ -151,7 +160,7 @@ static int require_token(http_call *call)
     if (call->request.server->embedded ||
         jobq__access_has_token(call->request.server, call->http->authorization))
         return 0;
-    add_header(call->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
+    set_extra_header(call->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
     return jobq__request_fail(&call->request, 401, "unauthorized",
                               "the access token is missing or wrong; send it in the header "
                               "\"Authorization: Bearer TOKEN\"");
@@ -166,7 +175,7 @@ static const char *find_queue_name(const jobq__request *request, const jobq__rou
 }
 
 /* Returns 0 if the handler may run, or records an error reply. */
-static int check_request(http_call *call, const jobq__route *route)
+static int authorize_and_parse(http_call *call, const jobq__route *route)
 {
     jobq__request *request = &call->request;
 
@@ -179,10 +188,11 @@ static int check_request(http_call *call, const jobq__route *route)
                                   request->server->embedded
                                       ? "your access is read-only"
                                       : "the server was started with --read-only");
-    if (decode_segment(call, route) < 0 || jobq__request_parse_query(request, call->query) < 0)
+    if (read_path_parameter(call, route) < 0 || jobq__request_parse_query(request, call->query) < 0)
         return JOBQ_EINVAL;
-    if (call->is_change && jobq__request_check_change(request, route) < 0)
+    if (call->is_change && jobq__request_check_post_parameters(request, route) < 0)
         return JOBQ_EINVAL;
+    /* If the store is known to hang, reply with 503 at once instead of blocking the event loop. */
     if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)
         return JOBQ_EINVAL;
     return 0;
@@ -193,7 +203,7 @@ static int run_route(http_call *call, const jobq__route *route)
     jobq__request *request = &call->request;
     int rc;
 
-    if (check_request(call, route) < 0)
+    if (authorize_and_parse(call, route) < 0)
         return JOBQ_EINVAL;
 
     call->reply->content_type = route->content_type ? route->content_type : json_type;
@@ -201,7 +211,8 @@ static int run_route(http_call *call, const jobq__route *route)
         *request->json = jobq__json_begin(request->out);
     request->json->hidden_fields = jobq__api_hidden_fields(request->server);
     rc = route->handle(request);
-    /* A request that fails may still have made a part of its change. */
+    /* Invalidate the cached replies and job counts. This is needed even after a failure, because
+     * the request may have made a part of its change. */
     if (call->is_change) {
         request->server->changed_at_ms = jobq__clock_wall_ms();
         jobq__sampler_note_change(request->server->sampler, find_queue_name(request, route));
@@ -213,7 +224,7 @@ static int run_route(http_call *call, const jobq__route *route)
     return 0;
 }
 
-/* The dashboard uses relative URLs, which only work if the prefix ends with a slash. */
+/* Redirects "/PREFIX" to "/PREFIX/", because the dashboard's relative URLs need the slash. */
 static int redirect_to_dashboard(http_call *call)
 {
     call->request.status = 302;
@@ -244,6 +255,7 @@ static int dispatch(http_call *call)
     if (route && (is_api || !is_embedded))
         return run_route(call, route);
 
+    /* What remains is a static file or an unknown path. Those outside /api/ are public. */
     if (is_api && require_token(call) < 0)
         return JOBQ_EINVAL;
     call->reply->content_type =
@@ -254,8 +266,8 @@ static int dispatch(http_call *call)
     return require_method(call, "GET");
 }
 
-/* The target stays percent-encoded and comes last. It cannot contain a space or a control
- * character, so a hostile name can forge neither a line nor a field. */
+/* Logs a POST. Spaces, control characters and non-ASCII bytes in the target are percent-encoded, so
+ * that a hostile URL can forge neither a log line nor a field. */
 static void log_change(const http_call *call)
 {
     const unsigned char *p = (const unsigned char *)call->http->target;
@@ -317,7 +329,7 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
     if (!call.request.out)
         return false;
 
-    dispatch(&call);
+    dispatch(&call); /* a failure sets call.request.error_code */
     complete = close_body(call.request.out);
     if (call.is_change && !server->embedded)
         log_change(&call);

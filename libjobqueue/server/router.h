@@ -19,8 +19,8 @@ typedef struct {
 typedef struct {
     int status;
     const char *content_type;
-    const char *header_name; /* of one additional header, or NULL */
-    char header_value[JOBQ__PREFIX_MAX + 2];
+    const char *header_name;                 /* of one additional header, or NULL */
+    char header_value[JOBQ__PREFIX_MAX + 2]; /* the longest is a redirect to "PREFIX/" */
     char *body;
     size_t length;
 } jobq__http_reply;
@@ -32,7 +32,8 @@ typedef struct {
 /* The headers that every reply needs. A NULL name ends them. */
 extern const jobq__http_header jobq__security_headers[];
 
-/* Returns false if out of memory. In either case, the caller frees reply_out->body. */
+/* Handles the request and fills *reply_out, also with an error reply. Returns false only if out of
+ * memory. In either case, the caller frees reply_out->body. */
 bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out);
 

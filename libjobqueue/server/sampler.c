@@ -40,17 +40,17 @@ enum {
     /* The sampler is idle if no request has used it for this long. */
     IDLE_AFTER_MS = 2 * JOBQ__MINUTE_MS,
     /* The longest time between two passes, even if the sampler is idle or over its budget. */
-    MAX_PAUSE_MS = 5 * JOBQ__MINUTE_MS,
-    /* A requested refresh delays requests, and with them the event loop, by at most this long. */
+    MAX_PASS_INTERVAL_MS = 5 * JOBQ__MINUTE_MS,
+    /* The longest time that a request waits for new data. The event loop is blocked meanwhile. */
     REQUEST_WAIT_MS = 1000,
     /* A check that takes this long to fail has run into a timeout. */
     SLOW_FAILURE_MS = 1000
 };
 
 struct jobq__sampler {
-    jobq_queue *queue; /* borrowed if inline */
+    jobq_queue *queue; /* the handle of the store; an inline sampler does not own it */
     bool is_inline;
-    size_t next_queue; /* the index at which an interrupted pass continues; otherwise 0 */
+    size_t resume_index; /* the index at which an interrupted pass continues; otherwise 0 */
     int64_t pass_started_at_ms, pass_spent_ms;
     pthread_t thread;
     pthread_mutex_t lock; /* guards all fields below */
@@ -60,14 +60,16 @@ struct jobq__sampler {
     bool has_changed_queues;
     bool has_timed_out; /* the last check of the store failed slowly */
     /* Requests wait until the thread has finished the refresh that they asked for. */
-    uint64_t refreshes_requested, refreshes_served;
+    uint64_t refreshes_requested, refreshes_completed;
 
     /* These times are on the monotonic clock. */
-    int64_t wait_until_ms;
-    int64_t active_until_ms[JOBQ__SAMPLE_QUEUES + 1]; /* for each jobq__sample_kind */
+    int64_t wait_until_ms; /* when requests stop waiting for the refresh */
+    /* Until when clients count as interested in the store's health (JOBQ__SAMPLE_HEALTH) and in the
+     * counts (JOBQ__SAMPLE_QUEUES). Each use of the snapshot extends one of these. */
+    int64_t active_until_ms[JOBQ__SAMPLE_QUEUES + 1];
     int64_t refresh_ended_ms;
-    int64_t pass_allowed_ms; /* when the budget allows the next pass */
-    int64_t pass_forced_ms;  /* when the next pass is due even if idle or over budget */
+    int64_t pass_allowed_at_ms; /* when the budget allows the next pass */
+    int64_t pass_forced_at_ms;  /* when the next pass is due even if idle or over budget */
 };
 
 /* Waits for the condition or a time on the monotonic clock. Not every system lets a condition
@@ -82,7 +84,8 @@ static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 
 /* ---- reading the store ----------------------------------------------------------------------- */
 
-/* Makes one small read and records whether it succeeded. */
+/* Returns whether the store is up, and records that in the snapshot. Any cheap read would do. This
+ * one fetches the counter of worker restarts, which is -1 on failure. */
 static bool check_store(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
@@ -101,7 +104,7 @@ static bool check_store(jobq__sampler *sampler)
 }
 
 /* Counts a failed read. Returns true if the store is still up, so that the refresh can go on. */
-static bool note_failure(jobq__sampler *sampler)
+static bool count_error_and_check_store(jobq__sampler *sampler)
 {
     pthread_mutex_lock(&sampler->lock);
     sampler->snapshot.errors++;
@@ -109,7 +112,7 @@ static bool note_failure(jobq__sampler *sampler)
     return check_store(sampler);
 }
 
-static int read_names(jobq__sampler *sampler)
+static int update_queue_names(jobq__sampler *sampler)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
     char **names;
@@ -125,7 +128,7 @@ static int read_names(jobq__sampler *sampler)
     return rc;
 }
 
-static int read_workers(jobq__sampler *sampler)
+static int update_workers(jobq__sampler *sampler)
 {
     jobq_workers *workers;
     const int rc = jobq_queue_workers(sampler->queue, &workers);
@@ -139,7 +142,7 @@ static int read_workers(jobq__sampler *sampler)
     return 0;
 }
 
-static int read_schedules(jobq__sampler *sampler)
+static int update_schedules(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
     const jobq_schedule_info *schedule;
@@ -170,7 +173,8 @@ static void ignore_finding(void *user_data, const jobq_finding *finding)
     (void)finding;
 }
 
-static int read_flows(jobq__sampler *sampler)
+/* Counts the flows (chains, batches and graphs of jobs) that are stuck or unreadable. */
+static int update_stalled_flows(jobq__sampler *sampler)
 {
     const int problems = jobq_queue_check_flows(sampler->queue, ignore_finding, NULL);
 
@@ -182,7 +186,7 @@ static int read_flows(jobq__sampler *sampler)
     return 0;
 }
 
-static int read_paused_queues(jobq__sampler *sampler)
+static int update_paused_queues(jobq__sampler *sampler)
 {
     jobq_limits *pauses;
     const int rc = jobq_queue_paused_queues(sampler->queue, &pauses);
@@ -196,14 +200,16 @@ static int read_paused_queues(jobq__sampler *sampler)
     return 0;
 }
 
-static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
+/* Counts the jobs of one queue. If there are many queues, job lists use the counts to skip the
+ * empty ones. The store has no count of done jobs, so this then fetches one to see if any exist. */
+static int update_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
-    jobq_list *done = NULL; /* the store does not count these jobs */
+    jobq_list *done = NULL; /* stays NULL if there are few queues */
     int64_t stats[JOBQ_STATS];
     int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
 
     if (rc == 0 && stats[JOBQ_STAT_PAUSED])
-        rc = read_paused_queues(sampler);
+        rc = update_paused_queues(sampler);
     if (rc == 0 && sampler->snapshot.count > JOBQ__MANY_QUEUES)
         rc = jobq_queue_jobs(sampler->queue, queue->name, strlen(queue->name), JOBQ_DONE,
                              /* limit */ 1, /* after */ NULL, &done);
@@ -213,19 +219,20 @@ static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
     pthread_mutex_lock(&sampler->lock);
     memcpy(queue->stats, stats, sizeof(stats));
     queue->has_stats = true;
-    queue->has_done_jobs = !done || jobq_list_count(done) > 0;
+    queue->may_have_done_jobs = !done || jobq_list_count(done) > 0;
     pthread_mutex_unlock(&sampler->lock);
     jobq_list_free(done);
     return 0;
 }
 
-/* Reads the minutes since the previous read, which is the whole day the first time. */
-static int read_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
+/* Reads the queue's per-minute metrics since the previous read, or for the whole day the first
+ * time. The last few minutes are read again, because workers report them with a delay. */
+static int update_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
     const int64_t elapsed_ms =
         now_ms > queue->metrics_read_at_ms ? now_ms - queue->metrics_read_at_ms : 0;
-    const int64_t minutes = elapsed_ms / JOBQ__MINUTE_MS + JOBQ__OPEN_MINUTES;
+    const int64_t minutes = elapsed_ms / JOBQ__MINUTE_MS + JOBQ__REREAD_MINUTES;
     jobq_metrics *list;
     size_t count;
     const int rc = jobq_queue_metrics(sampler->queue, queue->name, strlen(queue->name),
@@ -245,7 +252,7 @@ static int read_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
 
 /* Counts the queues that requests have changed. Returns false if the refresh must end, because the
  * store is down or the server is stopping. */
-static bool read_changed_queues(jobq__sampler *sampler)
+static bool update_changed_queues(jobq__sampler *sampler)
 {
     bool can_continue = true;
     size_t count;
@@ -260,8 +267,8 @@ static bool read_changed_queues(jobq__sampler *sampler)
             continue;
         queue->is_changed = false;
         pthread_mutex_unlock(&sampler->lock);
-        if (read_stats(sampler, queue) != 0)
-            can_continue = note_failure(sampler);
+        if (update_stats(sampler, queue) != 0)
+            can_continue = count_error_and_check_store(sampler);
         pthread_mutex_lock(&sampler->lock);
     }
     can_continue = can_continue && !sampler->is_stopping;
@@ -269,49 +276,54 @@ static bool read_changed_queues(jobq__sampler *sampler)
     return can_continue;
 }
 
-/* Returns true if the pass reached the last queue. A queue that cannot be read keeps its previous
- * values and does not hold up the others. */
-static bool read_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
+/* Starts or continues a pass, and returns true if it is complete. If it stops at the deadline, it
+ * sets resume_index. A queue that cannot be read keeps its previous values and does not hold up the
+ * others. */
+static bool update_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
 {
-    const size_t first = sampler->next_queue;
+    const size_t first = sampler->resume_index;
 
-    sampler->next_queue = 0;
-    if (first == 0 && (read_names(sampler) < 0 || read_workers(sampler) < 0)) {
-        note_failure(sampler);
+    sampler->resume_index = 0;
+    if (first == 0 && (update_queue_names(sampler) < 0 || update_workers(sampler) < 0)) {
+        count_error_and_check_store(sampler);
         return false;
     }
     for (size_t i = first; i < sampler->snapshot.count; i++) {
         jobq__queue_sample *queue = sampler->snapshot.queues[i];
 
         if (i > first && jobq__clock_mono_ms() >= deadline_ms) {
-            sampler->next_queue = i;
+            sampler->resume_index = i;
             return false;
         }
-        if (!read_changed_queues(sampler))
+        /* A pass can be long, and a user should see the effect of an action before it ends. */
+        if (!update_changed_queues(sampler))
             return false;
-        if ((read_metrics(sampler, queue) < 0 || read_stats(sampler, queue) < 0) &&
-            !note_failure(sampler))
+        if ((update_metrics(sampler, queue) < 0 || update_stats(sampler, queue) < 0) &&
+            !count_error_and_check_store(sampler))
             return false;
     }
-    if (sampler->is_inline) /* only /metrics needs the rest */
+    if (sampler->is_inline) /* the rest is for /metrics, which an embedded dashboard lacks */
         return true;
-    return (read_schedules(sampler) == 0 || note_failure(sampler)) &&
-           (read_flows(sampler) == 0 || note_failure(sampler));
+    return (update_schedules(sampler) == 0 || count_error_and_check_store(sampler)) &&
+           (update_stalled_flows(sampler) == 0 || count_error_and_check_store(sampler));
 }
 
-/* Postpones the next pass by BUDGET_DIVISOR times the duration of this one, less the budget that
- * was left unused before it, of which at most `max_saved_ms` counts. The caller holds the lock. */
-static void charge_budget(jobq__sampler *sampler, int64_t start_ms, int64_t end_ms,
-                          int64_t max_saved_ms)
+/* Sets when the budget allows the next pass. The caller holds the lock.
+ *
+ * The budget is a token bucket: every BUDGET_DIVISOR ms earn 1 ms of work, and at most
+ * `max_saved_ms` can be saved. pass_allowed_at_ms is the time at which the balance is zero. A pass
+ * of 200 ms moves it 10 seconds forward. If it is then still in the past, there is no delay. */
+static void schedule_next_pass(jobq__sampler *sampler, int64_t start_ms, int64_t end_ms,
+                               int64_t max_saved_ms)
 {
     const int64_t saved_since_ms = start_ms - max_saved_ms * BUDGET_DIVISOR;
 
-    if (sampler->pass_allowed_ms < saved_since_ms)
-        sampler->pass_allowed_ms = saved_since_ms;
+    if (sampler->pass_allowed_at_ms < saved_since_ms)
+        sampler->pass_allowed_at_ms = saved_since_ms;
     /* A forced pass runs before the budget allows it. The delays of such passes must not add up. */
-    if (sampler->pass_allowed_ms > start_ms)
-        sampler->pass_allowed_ms = start_ms;
-    sampler->pass_allowed_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
+    if (sampler->pass_allowed_at_ms > start_ms)
+        sampler->pass_allowed_at_ms = start_ms;
+    sampler->pass_allowed_at_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
 }
 
 static void run_pass(jobq__sampler *sampler)
@@ -323,27 +335,29 @@ static void run_pass(jobq__sampler *sampler)
     int64_t end_ms, max_saved_ms = SAVED_BUDGET_MS;
     bool is_complete;
 
-    if (sampler->next_queue == 0) {
+    if (sampler->resume_index == 0) {
         sampler->pass_started_at_ms = jobq__clock_wall_ms();
         sampler->pass_spent_ms = 0;
     }
-    is_complete = read_all_queues(sampler, deadline_ms);
+    is_complete = update_all_queues(sampler, deadline_ms);
     end_ms = jobq__clock_mono_ms();
     sampler->pass_spent_ms += end_ms - start_ms;
 
-    /* With saved budget, the requests of one screen would each count a large store again. */
+    /* A dashboard page makes several requests at once. With saved budget, each of them would count
+     * a large store again. */
     if (sampler->is_inline && is_complete && jobq__sampler_is_store_large(sampler))
         max_saved_ms = 0;
 
     pthread_mutex_lock(&sampler->lock);
-    if (is_complete || (is_first_pass && sampler->next_queue > 0))
+    /* Until the first pass is complete, its time so far is the best estimate of its duration. */
+    if (is_complete || (is_first_pass && sampler->resume_index > 0))
         snapshot->pass_ms = sampler->pass_spent_ms;
     /* The first pass is not charged, because it reads a day of history. Neither is a timeout during
      * an outage, which would delay the recovery. */
     if (!is_first_pass && snapshot->is_store_up)
-        charge_budget(sampler, start_ms, end_ms, max_saved_ms);
+        schedule_next_pass(sampler, start_ms, end_ms, max_saved_ms);
     if (is_complete) {
-        sampler->pass_forced_ms = end_ms + MAX_PAUSE_MS;
+        sampler->pass_forced_at_ms = end_ms + MAX_PASS_INTERVAL_MS;
         snapshot->sampled_at_ms = sampler->pass_started_at_ms;
     }
     pthread_mutex_unlock(&sampler->lock);
@@ -355,21 +369,24 @@ static bool is_active(const jobq__sampler *sampler, int64_t now_ms)
            now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES];
 }
 
+/* Returns when the thread must refresh next: at once on request, regularly while clients use the
+ * snapshot, and otherwise for the next forced pass. */
 static int64_t next_refresh_ms(const jobq__sampler *sampler, int64_t now_ms)
 {
-    if (sampler->refreshes_served != sampler->refreshes_requested)
+    if (sampler->refreshes_completed != sampler->refreshes_requested)
         return now_ms;
     if (is_active(sampler, now_ms))
         return sampler->refresh_ended_ms + REFRESH_INTERVAL_MS;
-    /* An overdue pass has failed. Nobody is waiting for it, so it is not retried sooner. */
-    return sampler->pass_forced_ms > sampler->refresh_ended_ms
-               ? sampler->pass_forced_ms
-               : sampler->refresh_ended_ms + MAX_PAUSE_MS;
+    /* If the forced pass was already due at the last refresh, it has failed. No client needs the
+     * data, so the retry waits for a whole interval. */
+    return sampler->pass_forced_at_ms > sampler->refresh_ended_ms
+               ? sampler->pass_forced_at_ms
+               : sampler->refresh_ended_ms + MAX_PASS_INTERVAL_MS;
 }
 
 static void run_refresh(jobq__sampler *sampler, bool is_pass_due)
 {
-    if (check_store(sampler) && read_changed_queues(sampler) && is_pass_due)
+    if (check_store(sampler) && update_changed_queues(sampler) && is_pass_due)
         run_pass(sampler);
 }
 
@@ -382,8 +399,8 @@ static void *run_sampler(void *argument)
         const int64_t now_ms = jobq__clock_mono_ms();
         const int64_t due_ms = next_refresh_ms(sampler, now_ms);
         const uint64_t requested = sampler->refreshes_requested;
-        const bool is_pass_due = now_ms >= sampler->pass_forced_ms ||
-                                 (now_ms >= sampler->pass_allowed_ms &&
+        const bool is_pass_due = now_ms >= sampler->pass_forced_at_ms ||
+                                 (now_ms >= sampler->pass_allowed_at_ms &&
                                   now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES]);
 
         if (now_ms < due_ms) {
@@ -394,7 +411,7 @@ static void *run_sampler(void *argument)
         run_refresh(sampler, is_pass_due);
         pthread_mutex_lock(&sampler->lock);
         sampler->refresh_ended_ms = jobq__clock_mono_ms();
-        sampler->refreshes_served = requested;
+        sampler->refreshes_completed = requested;
         pthread_cond_broadcast(&sampler->condition);
     }
     pthread_mutex_unlock(&sampler->lock);
@@ -437,13 +454,15 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
     return rc;
 }
 
+/* Returns the locked snapshot. It first waits briefly for a refresh if one has been requested,
+ * which includes the case that the sampler was idle. */
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
     if (sampler->is_inline) {
         run_refresh(sampler,
-                    now_ms >= sampler->pass_forced_ms || now_ms >= sampler->pass_allowed_ms);
+                    now_ms >= sampler->pass_forced_at_ms || now_ms >= sampler->pass_allowed_at_ms);
         pthread_mutex_lock(&sampler->lock);
         return &sampler->snapshot;
     }
@@ -452,13 +471,15 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
     if (now_ms >= sampler->active_until_ms[kind])
         request_refresh(sampler);
     sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
-    while (sampler->refreshes_served != sampler->refreshes_requested &&
+    while (sampler->refreshes_completed != sampler->refreshes_requested &&
            jobq__clock_mono_ms() < sampler->wait_until_ms)
         wait_until(sampler, sampler->wait_until_ms);
     return &sampler->snapshot;
 }
 
-const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler)
+/* Returns the locked snapshot as it is. Job lists use it only if there are many queues, so only
+ * then does it keep the sampler active. */
+const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
@@ -512,8 +533,9 @@ jobq__sampler *jobq__sampler_new(bool is_inline)
     sampler->is_inline = is_inline;
     pthread_mutex_init(&sampler->lock, NULL);
     pthread_cond_init(&sampler->condition, NULL);
-    /* The monotonic clock may have started only moments ago, so 0 would not be long past. */
-    sampler->pass_allowed_ms = INT64_MIN;
+    /* Start with a full budget, which takes a time long past. 0 would not do, because the monotonic
+     * clock may have started only moments ago. */
+    sampler->pass_allowed_at_ms = INT64_MIN;
     return sampler;
 }
 

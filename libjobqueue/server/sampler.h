@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The sampler is a thread with its own connection that keeps the snapshot (snapshot.h) up to date.
- * Counting a queue's jobs takes time in proportion to their number on the SQL stores, so requests
- * read the snapshot instead. The load on the store then does not depend on the number of clients.
+ * The sampler keeps the snapshot up to date, which is the server's cache of every queue's job
+ * counts and metrics (snapshot.h). Counting takes time in proportion to the number of jobs on the
+ * SQL stores, so requests read the snapshot instead. The load on the store then does not depend on
+ * the number of clients. The sampler limits its counting to about 2% of the time.
  *
- * A dashboard that is embedded in an application has no threads. Its sampler is "inline": it
- * refreshes the snapshot during the requests.
+ * In `jobqueue serve`, the sampler is a thread with its own connection. It becomes idle when no
+ * request has used it for two minutes. A dashboard that is embedded in an application has no
+ * threads. Its sampler is "inline": jobq__sampler_lock refreshes the snapshot, for about a second
+ * at most.
  */
 #ifndef JOBQ_SERVER_SAMPLER_H
 #define JOBQ_SERVER_SAMPLER_H
@@ -17,16 +20,15 @@
 /* Starts the thread and sets server->sampler. It succeeds even if the store is down. Returns 0, or
  * reports the error and returns its code. */
 int jobq__sampler_start(jobq__server *server);
-/* Returns a sampler without a thread, or NULL if out of memory. If it is inline, jobq__sampler_lock
- * does the work for up to a second, with the queue that was last passed to
- * jobq__sampler_use_queue. */
+/* Allocates a sampler without starting a thread. Returns NULL if out of memory. */
 jobq__sampler *jobq__sampler_new(bool is_inline);
+/* Lends an inline sampler the store handle that it uses from now on. */
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue);
 /* Waits for the thread's current store operation and frees the sampler. Accepts NULL. */
 void jobq__sampler_stop(jobq__sampler *sampler);
 
 /* Announces that a request has changed the store. The queue `name` (may be NULL) is counted again
- * at once, and the other queues as soon as the time budget allows. */
+ * at once, and the other queues at their next regular turn. */
 void jobq__sampler_note_change(jobq__sampler *sampler, const char *name);
 
 /* Fails the request with 503 if the sampler's last check of the store has timed out. The request
@@ -35,15 +37,15 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request);
 
 typedef enum {
     JOBQ__SAMPLE_HEALTH, /* the caller only needs to know whether the store is up */
-    JOBQ__SAMPLE_QUEUES
+    JOBQ__SAMPLE_QUEUES  /* the caller also needs the counts and metrics */
 } jobq__sample_kind;
 
 /* Locks the snapshot and keeps the sampler active. After a change or an idle period, it first waits
  * up to a second for new data. Do not use the store before jobq__sampler_unlock. */
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind);
-/* Like jobq__sampler_lock, for a caller that needs the snapshot only if it has more than
- * JOBQ__MANY_QUEUES queues. It never waits for new data. */
-const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler);
+/* Locks the snapshot without waiting for new data. It keeps the sampler active only if there are
+ * more than JOBQ__MANY_QUEUES queues, because job lists use the snapshot only then. */
+const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler);
 void jobq__sampler_unlock(jobq__sampler *sampler);
 
 /* Returns true if the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */

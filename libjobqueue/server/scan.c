@@ -13,15 +13,18 @@
 #include "server/sampler.h"
 #include "util/str.h"
 
+/* Expands a short job name in *name ("send") to the full one ("mail.send"), which it stores in
+ * request->job_name. The lookup may scan jobs. It gets more time for an action than for a list,
+ * which clients request repeatedly. */
 int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
                            const char **name)
 {
-    enum { CHANGE_BUDGET_MS = 1000 }; /* longer than for a list, which clients request repeatedly */
+    enum { ACTION_BUDGET_MS = 1000 };
     const jobq_name_lookup lookup = {.name = *name,
                                      .queue = queue,
                                      .use = use,
                                      .budget_ms = use == JOBQ_NAME_FOR_LIST ? JOBQ__API_BUDGET_MS
-                                                                            : CHANGE_BUDGET_MS};
+                                                                            : ACTION_BUDGET_MS};
     bool is_exact = false;
     const int rc = jobq__request_bool(request, "exact_name", &is_exact);
     int resolved;
@@ -70,7 +73,7 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
     return 0;
 }
 
-int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
+int jobq__api_parse_and_resolve_filter(jobq__request *request, jobq_filter *filter_out)
 {
     if (jobq__api_parse_filter(request, filter_out) < 0)
         return JOBQ_EINVAL;
@@ -87,12 +90,13 @@ jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t ex
                                .omits_payloads = true};
 }
 
-/* Replaces `name` with the next queue in alphabetical order that may have jobs in `state`, or jobs
- * that are being retried. Returns false if there is none. */
-static bool find_sampled_queue(void *sampler, jobq_state state, bool wants_retries,
+/* Replaces `name` with the next queue in alphabetical order that may have jobs in `state`. With
+ * `wants_retries`, it ignores `state` and looks for jobs that wait for a retry. Returns false if
+ * there is no such queue. */
+static bool move_to_next_queue(void *sampler, jobq_state state, bool wants_retries,
                                char name[JOBQ_SCAN_QUEUE_SIZE])
 {
-    const jobq__snapshot *snapshot = jobq__sampler_peek(sampler);
+    const jobq__snapshot *snapshot = jobq__sampler_lock_nowait(sampler);
     bool found = false;
 
     for (size_t i = 0; i < snapshot->count && !found; i++) {
@@ -109,20 +113,22 @@ static bool find_sampled_queue(void *sampler, jobq_state state, bool wants_retri
     return found;
 }
 
-static bool move_to_next_sampled_queue(void *sampler, jobq_state state,
-                                       char name[JOBQ_SCAN_QUEUE_SIZE])
+static bool move_to_next_queue_with_jobs(void *sampler, jobq_state state,
+                                         char name[JOBQ_SCAN_QUEUE_SIZE])
 {
-    return find_sampled_queue(sampler, state, /* wants_retries */ false, name);
+    return move_to_next_queue(sampler, state, /* wants_retries */ false, name);
 }
 
 static bool move_to_next_queue_with_retries(void *sampler, jobq_state state,
                                             char name[JOBQ_SCAN_QUEUE_SIZE])
 {
-    return find_sampled_queue(sampler, state, /* wants_retries */ true, name);
+    return move_to_next_queue(sampler, state, /* wants_retries */ true, name);
 }
 
-int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *filter,
-                             jobq_scan_options *options)
+/* Sets `options` so that the scan skips empty queues, and returns the time of the sample that it
+ * relies on. Returns 0 and changes nothing if skipping would not help or the sample is outdated. */
+int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_filter *filter,
+                                    jobq_scan_options *options)
 {
     const jobq__server *server = request->server;
     const jobq__snapshot *snapshot;
@@ -132,25 +138,27 @@ int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *fi
     if (server->embedded)
         return 0;
 
-    /* These scans do not visit each queue: the store lists the dead jobs of all queues together. */
+    /* There is nothing to skip in a scan of one queue, or of dead jobs, which the store lists for
+     * all queues together. A `reason` (why a job died) also selects dead jobs. */
     if (filter->queue || filter->reason || (filter->state && strcmp(filter->state, "dead") == 0))
         return 0;
 
-    snapshot = jobq__sampler_peek(server->sampler);
+    snapshot = jobq__sampler_lock_nowait(server->sampler);
     at_ms =
         snapshot->is_store_up && snapshot->count > JOBQ__MANY_QUEUES ? snapshot->sampled_at_ms : 0;
     jobq__sampler_unlock(server->sampler);
-    if (at_ms <= server->changed_at_ms) /* it does not show the last change by a request yet */
+    /* Give up if there is no usable sample (0), or if a request has changed the store since. */
+    if (at_ms <= server->changed_at_ms)
         return 0;
 
     options->next_queue = filter->state && strcmp(filter->state, "retrying") == 0
                               ? move_to_next_queue_with_retries
-                              : move_to_next_sampled_queue;
+                              : move_to_next_queue_with_jobs;
     options->user_data = server->sampler;
     return at_ms;
 }
 
-void jobq__api_write_scan(jobq__json *json, const jobq_scan_result *result)
+void jobq__api_write_scan_progress(jobq__json *json, const jobq_scan_result *result)
 {
     jobq__json_int(json, "scanned", result->scanned);
     jobq__json_bool(json, "complete", !*result->next);

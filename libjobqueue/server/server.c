@@ -43,12 +43,12 @@ static int set_prefix(jobq__server *server)
 static int check_options(const jobq__server *server)
 {
     const jobq_server_options *options = &server->options;
-    char text[4096];
+    char host[JOBQ__HOST_MAX + 1], index_path[4096];
     const char *port;
 
     for (size_t i = 0; i < options->allowed_host_count; i++)
-        if (!jobq__address_split(options->allowed_hosts[i], text, &port) || *port ||
-            text[strspn(text, NAME_CHARACTERS ":")])
+        if (!jobq__address_split(options->allowed_hosts[i], host, &port) || *port != '\0' ||
+            strspn(host, NAME_CHARACTERS ":") != strlen(host))
             return jobq__server_fail(server, JOBQ_ECONF,
                                      "--allow-host must be a host name without a scheme or port, "
                                      "such as jobs.example.com, got \"%s\"",
@@ -56,9 +56,9 @@ static int check_options(const jobq__server *server)
     if (!options->assets)
         return 0;
 
-    snprintf(text, sizeof(text), "%s/index.html", options->assets);
-    if (access(text, R_OK) != 0)
-        return jobq__server_fail(server, JOBQ_ECONF, "--assets: cannot read \"%s\": %s", text,
+    snprintf(index_path, sizeof(index_path), "%s/index.html", options->assets);
+    if (access(index_path, R_OK) != 0)
+        return jobq__server_fail(server, JOBQ_ECONF, "--assets: cannot read \"%s\": %s", index_path,
                                  strerror(errno));
     return 0;
 }
@@ -93,6 +93,8 @@ static bool is_loopback(const struct addrinfo *address)
     return address->ai_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
 }
 
+/* Sets the access token that clients must send. It comes from --token-file. A server that listens
+ * only on a loopback address may generate a random one instead. */
 static int set_token(jobq__server *server, const struct addrinfo *address)
 {
     unsigned char bytes[24];
@@ -130,7 +132,8 @@ static int open_listener(const jobq__server *server, struct addrinfo *address)
                              server->options.listen, strerror(error));
 }
 
-/* A generated token goes into the fragment, which browsers do not send to servers or proxies. */
+/* Formats the dashboard's URL, which is shown at startup. A generated token goes into the fragment,
+ * which browsers do not send to servers or proxies. */
 static void format_url(const jobq__server *server, const struct addrinfo *address, char *out,
                        size_t size)
 {
@@ -153,7 +156,7 @@ static int serve(jobq__server *server, struct addrinfo *address)
     if (listener < 0)
         return listener;
 
-    rc = jobq__sampler_start(server);
+    rc = jobq__sampler_start(server); /* the thread that caches the job counts */
     if (rc < 0) {
         close(listener);
         return rc;

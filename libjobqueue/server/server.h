@@ -17,15 +17,16 @@ enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
 typedef struct jobq__sampler jobq__sampler;
 
-/* The tasks of background.h. */
+/* The slow replies that are computed on threads of their own (background.h). */
 typedef enum {
-    JOBQ__BACKGROUND_DEAD_GROUPS,
-    JOBQ__BACKGROUND_DOCTOR,
+    JOBQ__BACKGROUND_DEAD_GROUPS, /* permanently failed jobs, grouped by their error */
+    JOBQ__BACKGROUND_DOCTOR,      /* the health checks */
     JOBQ__BACKGROUND_KINDS
 } jobq__background_kind;
 typedef struct jobq__background_run jobq__background_run;
 typedef struct {
-    jobq__background_run *running, *latest; /* either may be NULL */
+    jobq__background_run *running; /* the computation in progress, or NULL */
+    jobq__background_run *latest;  /* the last finished one with its result, or NULL */
 } jobq__background_task;
 
 /* The number of unfinished jobs in each minute of a period, from jobq_queue_backlogs. */
@@ -35,16 +36,16 @@ typedef struct {
 } jobq__backlogs;
 
 typedef struct {
-    jobq_queue *queue; /* for the handlers only; the sampler has a clone */
+    jobq_queue *queue; /* the handlers' store handle; other threads use clones */
     jobq_server_options options;
-    const jobq_dashboard_request *embedded; /* NULL in `jobqueue serve` */
+    const jobq_dashboard_request *embedded; /* from the application; NULL in `jobqueue serve` */
     jobq__sampler *sampler;
     jobq__background_task tasks[JOBQ__BACKGROUND_KINDS];
-    int64_t changed_at_ms;           /* when a request last changed the store, on the wall clock */
-    jobq__backlogs backlogs;         /* of all queues, as last read */
-    jobq_history history;            /* of all queues; cached only if there are many */
-    int64_t history_expires_ms;      /* monotonic */
-    char token[JOBQ__TOKEN_MAX + 1]; /* padded with NUL bytes */
+    int64_t changed_at_ms;      /* when a request last changed the store, on the wall clock */
+    jobq__backlogs backlogs;    /* cached for /api/overview: the sum of all queues */
+    jobq_history history;       /* cached for /api/history: the size of the retained done jobs */
+    int64_t history_expires_ms; /* on the monotonic clock */
+    char token[JOBQ__TOKEN_MAX + 1];   /* the access token, padded with NUL bytes */
     char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
     char listen_host[JOBQ__HOST_MAX + 1];
 } jobq__server;

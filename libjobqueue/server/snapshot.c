@@ -42,17 +42,19 @@ static jobq__queue_sample *create_queue(const jobq__snapshot *snapshot, const ch
     if (!queue)
         return NULL;
     memcpy(queue->name, name, size);
-    /* A queue that was missing from the previous listing had no activity before it. */
+    /* A queue that was missing when the names were last listed had no activity until then, so its
+     * earlier metrics need not be read. At the first listing this is 0, and the whole day is
+     * read. */
     queue->metrics_read_at_ms = snapshot->listed_at_ms;
     return queue;
 }
 
-/* Merges two sorted lists: known queues keep their data, new ones are added, and the rest is
- * freed. */
+/* Makes the snapshot's queues match `names`, by merging the two sorted lists. Known queues keep
+ * their data, new ones are added, and the rest are freed. */
 int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms)
 {
     jobq__queue_sample **queues = calloc(count + 1, sizeof(jobq__queue_sample *));
-    size_t old = 0, kept = 0;
+    size_t old_index = 0, kept = 0;
 
     if (!queues)
         return JOBQ_ENOMEM;
@@ -60,18 +62,19 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
     /* The store's order may depend on its collation. */
     qsort(names, count, sizeof(*names), compare_names);
     for (size_t i = 0; i < count; i++) {
-        while (old < snapshot->count && strcmp(snapshot->queues[old]->name, names[i]) < 0)
-            free(snapshot->queues[old++]);
-        if (old < snapshot->count && strcmp(snapshot->queues[old]->name, names[i]) == 0)
-            queues[kept] = snapshot->queues[old++];
+        while (old_index < snapshot->count &&
+               strcmp(snapshot->queues[old_index]->name, names[i]) < 0)
+            free(snapshot->queues[old_index++]);
+        if (old_index < snapshot->count && strcmp(snapshot->queues[old_index]->name, names[i]) == 0)
+            queues[kept] = snapshot->queues[old_index++];
         else
             queues[kept] = create_queue(snapshot, names[i]);
         if (queues[kept])
             kept++;
     }
 
-    while (old < snapshot->count)
-        free(snapshot->queues[old++]);
+    while (old_index < snapshot->count)
+        free(snapshot->queues[old_index++]);
     free(snapshot->queues);
     snapshot->queues = queues;
     snapshot->count = kept;
@@ -79,12 +82,13 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
     return kept == count ? 0 : JOBQ_ENOMEM;
 }
 
+/* Counts the workers, and for each queue the running workers that take jobs from it. */
 void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *workers)
 {
     snapshot->workers = (int64_t)jobq_workers_count(workers);
     for (size_t i = 0; i < snapshot->count; i++)
         snapshot->queues[i]->workers = 0;
-    snapshot->has_unlisted_queues = false;
+    snapshot->has_worker_with_unknown_queues = false;
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *worker = jobq_workers_get(workers, i);
@@ -92,7 +96,7 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
         if (worker->state != JOBQ_WORKER_RUNNING)
             continue;
         if (!worker->queues[0])
-            snapshot->has_unlisted_queues = true;
+            snapshot->has_worker_with_unknown_queues = true;
         for (size_t k = 0; worker->queues[k]; k++) {
             jobq__queue_sample *queue = jobq__snapshot_find(snapshot, worker->queues[k]);
 
@@ -102,6 +106,9 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
     }
 }
 
+/* Adds up the counts of all queues, or only of `name` unless that is NULL, and returns the number
+ * of queues. The age of the oldest ready job is a maximum (-1 for none), and the capacity stays
+ * 0. */
 int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out)
 {
     int64_t queues = 0;
@@ -123,6 +130,8 @@ int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, 
     return queues;
 }
 
+/* Returns false if the queue had no jobs in `state` when it was counted. Reserved (running) jobs
+ * change too quickly for that, so a queue with a worker may always have some. */
 bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state)
 {
     static const jobq_stat counts[JOBQ_STATES] = {[JOBQ_READY] = JOBQ_STAT_READY,
@@ -133,7 +142,7 @@ bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state stat
 
     if (!queue->has_stats || (state == JOBQ_RESERVED && queue->workers > 0))
         return true;
-    return state == JOBQ_DONE ? queue->has_done_jobs : queue->stats[counts[state]] > 0;
+    return state == JOBQ_DONE ? queue->may_have_done_jobs : queue->stats[counts[state]] > 0;
 }
 
 void jobq__snapshot_free(jobq__snapshot *snapshot)
@@ -160,7 +169,7 @@ void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
 
 /* Returns the ring buffer's element for the minute `at_ms`, after clearing it if it held an earlier
  * minute. Returns NULL if a later minute has replaced it. */
-static jobq_metrics *ring_element(jobq_metrics *ring, int64_t length, int64_t at_ms)
+static jobq_metrics *claim_ring_element(jobq_metrics *ring, int64_t length, int64_t at_ms)
 {
     jobq_metrics *element = &ring[at_ms / JOBQ__MINUTE_MS % length];
 
@@ -169,22 +178,26 @@ static jobq_metrics *ring_element(jobq_metrics *ring, int64_t length, int64_t at
     return element->at_ms == at_ms ? element : NULL;
 }
 
-/* A value can decrease if the store loses data, but a Prometheus counter must not. */
+/* Replaces each value with its increase over `previous`, but at least 0. A value can decrease if
+ * the store loses data, and a Prometheus counter must not. */
 static void subtract_values(int64_t *values, const int64_t *previous, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         values[i] = values[i] > previous[i] ? values[i] - previous[i] : 0;
 }
 
+/* Takes one minute of a queue's metrics as just read. It adds their increase since the previous
+ * read to that minute's sum of all queues, and to the queue's Prometheus counters. */
 static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
                          const jobq_metrics *current)
 {
     const int64_t minute = current->at_ms / JOBQ__MINUTE_MS;
-    jobq_metrics *previous = ring_element(queue->open_minutes, JOBQ__OPEN_MINUTES, current->at_ms);
+    jobq_metrics *previous =
+        claim_ring_element(queue->reread_minutes, JOBQ__REREAD_MINUTES, current->at_ms);
     jobq_metrics increase = *current, *sum;
 
     if (!previous)
-        return;
+        return; /* the minute is too old to tell what has already been added */
     subtract_values(increase.counts, previous->counts, JOBQ_METRICS);
     subtract_values(increase.runs, previous->runs, JOBQ_RUN_BUCKETS);
     subtract_values(increase.waits, previous->waits, JOBQ_RUN_BUCKETS);
@@ -192,11 +205,11 @@ static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
     subtract_values(&increase.wait_sum_us, &previous->wait_sum_us, 1);
     *previous = *current;
 
-    sum = ring_element(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);
+    sum = claim_ring_element(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);
     if (sum)
         jobq__metrics_sum(sum, &increase);
-    /* Counters start at 0. If they included the history, Prometheus would take it for new activity
-     * after every restart of the server. */
+    /* The first read returns the past day, which the counters leave out. Prometheus would otherwise
+     * take it for new activity after every restart of the server. */
     if (queue->metrics_read_at_ms != 0)
         jobq__metrics_sum(&queue->counters, &increase);
     queue->last_hour[minute % JOBQ__HOUR_MINUTES] = (jobq__minute_outcomes){

@@ -17,7 +17,7 @@ enum {
     JOBQ__HOUR_MINUTES = 60,
     JOBQ__DAY_MINUTES = 1440,
     /* Workers write a minute's metrics with a delay, so the latest minutes are read repeatedly. */
-    JOBQ__OPEN_MINUTES = 4
+    JOBQ__REREAD_MINUTES = 4
 };
 
 /* Beyond these sizes, a request takes too long to count the jobs or to visit every queue. */
@@ -27,16 +27,17 @@ typedef struct {
     int64_t minute, done, failed;
 } jobq__minute_outcomes;
 
+/* The cached data of one queue. */
 typedef struct {
-    int64_t stats[JOBQ_STATS];
-    bool has_stats;     /* false until the queue has been counted; replies omit it until then */
-    bool is_changed;    /* a request has changed the queue since it was counted */
-    bool has_done_jobs; /* assumed, unless there are more than JOBQ__MANY_QUEUES queues */
-    int64_t workers;
-    int64_t overdue_schedules, skipped_runs;
-    int64_t metrics_read_at_ms; /* 0 if the queue's history has not been read yet */
-    jobq_metrics counters;      /* the increase since the server started */
-    jobq_metrics open_minutes[JOBQ__OPEN_MINUTES]; /* as last read, to compute the increase */
+    int64_t stats[JOBQ_STATS]; /* the job counts, indexed by jobq_stat */
+    bool has_stats;            /* the queue has been counted; replies omit it until then */
+    bool is_changed;           /* a request has changed the queue since it was counted */
+    bool may_have_done_jobs;   /* only checked beyond JOBQ__MANY_QUEUES queues; otherwise true */
+    int64_t workers;           /* the running workers that take jobs from it */
+    int64_t overdue_schedules, skipped_runs; /* of its recurring jobs */
+    int64_t metrics_read_at_ms;              /* 0 if its metrics have not been read yet */
+    jobq_metrics counters;                   /* for Prometheus: totals since the server started */
+    jobq_metrics reread_minutes[JOBQ__REREAD_MINUTES]; /* as last read, to compute the increase */
     jobq__minute_outcomes last_hour[JOBQ__HOUR_MINUTES];
     char name[];
 } jobq__queue_sample;
@@ -45,16 +46,17 @@ typedef struct {
     jobq__queue_sample **queues; /* sorted by name, as by strcmp */
     size_t count;
     int64_t listed_at_ms; /* when the names were read; 0 = never */
-    int64_t workers, stalled_flows;
-    jobq_limits *paused_queues;              /* read whenever a paused queue is counted */
-    bool has_unlisted_queues;                /* a live worker does not say which queues it serves */
+    int64_t workers;
+    int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
+    jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
+    bool has_worker_with_unknown_queues;     /* a live worker does not say which queues it serves */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
 
     int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */
     int64_t pass_ms;       /* the duration of that pass */
     int64_t errors;        /* failed reads since the server started */
     bool is_store_up;
-    char store_error[512]; /* why the store is down; empty until the first attempt has ended */
+    char store_error[512]; /* why the store is down; "" if it is up or not checked yet */
 } jobq__snapshot;          /* zero-initialise */
 
 /* Adds and removes queues to match `names`, which it sorts. Returns 0 or JOBQ_ENOMEM, in which case
