@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""`python -m jobqueue.celery move`, which moves the tasks of plain Celery's broker to the store."""
+"""`python -m jobqueue.celery move`, a command for switching from Celery to jobqueue.
+
+It moves the tasks that still wait in Celery's broker to the store, jobqueue's database.
+"""
 from __future__ import annotations
 
 import argparse
@@ -35,7 +38,10 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _find_remaining(broker: RedisBroker, queues: list[str], are_named: bool) -> Iterator[str]:
+def _describe_remaining(
+    broker: RedisBroker, queues: list[str], check_other_queues: bool
+) -> Iterator[str]:
+    """Yields messages about tasks that Celery's workers hold, or that are not in `queues`."""
     held = Counter(queue for queue, _, _ in broker.unacked())
     for queue in queues:
         if held[queue]:
@@ -43,27 +49,28 @@ def _find_remaining(broker: RedisBroker, queues: list[str], are_named: bool) -> 
                 f'Celery\'s workers hold {held[queue]} in "{queue}"; stop them with SIGTERM and '
                 "repeat this command, or add --unacked if none is running"
             )
-    if not are_named:
+    if check_other_queues:
         for queue in sorted({*broker.queues(), *held} - set(queues)):
             if count := broker.count(queue) + held[queue]:
                 yield f'{count} in "{queue}", which no worker serves; name your queues with -Q'
 
 
 def _move(app: Any, broker: Broker, arguments: argparse.Namespace) -> list[str]:
-    """Returns a description of what remains."""
+    """Moves the tasks that are waiting now. Returns messages about those that remain."""
     served = [queue for worker in app.queue.workers() for queue in worker["queues"]]
     queues = as_names(arguments.queues) or sorted({*app.amqp.queues, *served})
     if arguments.unacked and isinstance(broker, RedisBroker):
         broker.release_unacked(queues)
     remaining = []
     for queue in queues:
-        moved = Counter(broker.move(queue, partial(store_message, app)))
-        if moved[True] or not arguments.follow:
-            print(f"{queue}: moved {moved[True]}", flush=True)
-        if moved[False]:
-            remaining.append(f'{moved[False]} in "{queue}": not a task with task_protocol 2')
+        was_moved = Counter(broker.move(queue, partial(store_message, app)))
+        moved, skipped = was_moved[True], was_moved[False]
+        if moved or not arguments.follow:
+            print(f"{queue}: moved {moved}", flush=True)
+        if skipped:
+            remaining.append(f'{skipped} in "{queue}": not a task with task_protocol 2')
     if isinstance(broker, RedisBroker) and not arguments.follow:
-        remaining += _find_remaining(broker, queues, bool(arguments.queues))
+        remaining += _describe_remaining(broker, queues, check_other_queues=not arguments.queues)
     return remaining
 
 
@@ -92,7 +99,7 @@ def main() -> int:
                     return 1 if remaining else 0
                 reported = remaining
                 time.sleep(1)
-    except Exception as error:  # each transport has its own classes
+    except Exception as error:  # each transport has its own exception classes
         print(f"error: the move did not finish, so run it again: {error!r}", file=sys.stderr)
         return 1
 

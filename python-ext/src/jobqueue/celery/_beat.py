@@ -2,8 +2,9 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """Runs beat_schedule without a beat process.
 
-Each entry becomes a schedule whose job publishes the task as beat does. The task's apply_async(),
-the publishing signals and lazy arguments therefore run for every tick.
+Each entry becomes a jobqueue schedule, which pushes a small trigger job whenever the entry is due.
+That job does not run the task, but publishes it as beat does. The task's apply_async(), the
+publishing signals and lazy arguments therefore run each time.
 """
 from __future__ import annotations
 
@@ -21,10 +22,11 @@ _RETRY_SECONDS = 10
 
 
 class Scheduler(beat.Scheduler):
-    """The entries of beat_schedule and Celery's own. The store decides when they are due."""
+    """Holds the entries and publishes their tasks. jobqueue decides when they are due."""
 
     def setup_schedule(self, *args: Any, **options: Any) -> None:
         self.merge_inplace(self.app.conf.beat_schedule)
+        # Celery's only default entry deletes expired results.
         if self.app.conf.result_backend:
             self.install_default_entries(self.schedule)
 
@@ -33,7 +35,7 @@ class Scheduler(beat.Scheduler):
         task = self.app.tasks.get(entry.task)
         options = {"queue": getattr(task, "queue", None), **entry.options}
         route = self.app.amqp.router.route(options, entry.task, entry.args, entry.kwargs, task)
-        # Some worker must serve the task's queue, which is not true of any other queue.
+        # The trigger job uses the task's queue, the only one that is sure to have a worker.
         queue = route.get("queue", self.app.amqp.default_queue).name
         result = {"queue": queue, "priority": _HIGHEST_PRIORITY, **self._timing(entry.schedule)}
         expires = entry.options.get("expires", getattr(task, "expires", None))
@@ -42,6 +44,7 @@ class Scheduler(beat.Scheduler):
         return result
 
     def _timing(self, schedule: Any) -> dict[str, Any]:
+        """Converts a Celery schedule to the option `every` or `cron`, or raises ValueError."""
         if type(schedule) is schedules.schedule and not schedule.relative:
             return {"every": schedule.seconds}
         if type(schedule) is not schedules.crontab or schedule.nowfun:
@@ -58,12 +61,12 @@ class Scheduler(beat.Scheduler):
         return {"cron": " ".join(fields), "timezone": str(self.app.timezone)}
 
     def run_entry(self, entry: Any, job: Job, payload: Any) -> None:
-        """The handler of the job that the entry's schedule pushes."""
+        """Publishes the entry's task. This is the handler of the trigger job."""
         if _restricts_both_days(entry.schedule):
             due = datetime.fromisoformat(job.context["scheduled_at"]).astimezone(self.app.timezone)
-            if due.isoweekday() % 7 not in entry.schedule.day_of_week:
+            if due.isoweekday() % 7 not in entry.schedule.day_of_week:  # Sunday is 0
                 return
-        self._job = job
+        self._trigger_job = job  # for apply_async(), which apply_entry() calls
         self.apply_entry(entry)
 
     def apply_async(self, *args: Any, **options: Any) -> Any:
@@ -71,7 +74,7 @@ class Scheduler(beat.Scheduler):
         try:
             return super().apply_async(*args, **options)
         except beat.SchedulingError as error:
-            self._job.release(_RETRY_SECONDS, error=error)
+            self._trigger_job.release(_RETRY_SECONDS, error=error)
             raise
 
 
@@ -86,11 +89,15 @@ def job_name(entry: Any) -> str:
     return f"beat:{entry.task[-100:]}:{hashlib.sha256(name.encode()).hexdigest()[:16]}"
 
 
-def _cron_field(values: set[int], count: int) -> str:
-    return "*" if len(values) == count else ",".join(map(str, sorted(values)))
+def _cron_field(values: set[int], possible_count: int) -> str:
+    return "*" if len(values) == possible_count else ",".join(map(str, sorted(values)))
 
 
 def _restricts_both_days(schedule: Any) -> bool:
-    """Celery requires both days to match, whereas a cron expression requires either."""
+    """Whether a crontab restricts both the day of the month and the day of the week.
+
+    Celery then requires both to match, whereas cron requires either. The cron expression therefore
+    omits the day of the week, and run_entry() checks it.
+    """
     is_crontab = isinstance(schedule, schedules.crontab)
     return is_crontab and len(schedule.day_of_month) < 31 and len(schedule.day_of_week) < 7

@@ -31,7 +31,7 @@ from ._inheritance import CHORD_UNLOCK, TAGS, current_parent
 HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
 REPRS = "argsrepr", "kwargsrepr"
 _MAX_TAGS = 16
-# kombu's own serializers. That of an application may encrypt the arguments.
+# kombu's own serializers. A custom one may encrypt the arguments, so these are then not shown.
 _PLAIN_CONTENT_TYPES = {
     "application/json",
     "application/x-msgpack",
@@ -43,34 +43,45 @@ _PLAIN_CONTENT_TYPES = {
 current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
 
 
-def _parent_headers() -> Mapping[str, Any]:
+def _running_task_headers() -> Mapping[str, Any]:
     return parent.headers if (parent := current_parent.get()) else {}
 
 
 class Call:
     """A call before it is serialized. `task` is None if this process does not know the task."""
 
-    reprs: tuple[Any, Any] | None = None  # before the receivers of before_task_publish
-    canvas: Mapping[str, Any] = MappingProxyType({})  # the third part of the message's body
-    origin: str | None = None  # the job's context entry "$origin" (see _inheritance.py)
+    # argsrepr and kwargsrepr, before the application's receivers of before_task_publish run.
+    reprs: tuple[Any, Any] | None = None
+    # The third part of the message's body: callbacks, errbacks, chain and chord.
+    canvas: Mapping[str, Any] = MappingProxyType({})
+    # The id and hashed arguments of the publishing task, by which erasing a person's data also
+    # finds this one (see _inheritance.py).
+    origin: str | None = None
 
     def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         self.task, self.args, self.kwargs = task, args, kwargs
 
     def arguments(self, envelope: dict[str, Any]) -> dict[str, Any]:
-        """Returns the entry "$arguments" of the job's payload."""
+        """Returns the arguments by name for operators to see, or nothing if they are hidden.
+
+        `envelope` has the headers and the content type of the message.
+        """
         if HIDDEN in envelope["headers"] or envelope["content_type"] not in _PLAIN_CONTENT_TYPES:
             return {}
         names = POSITIONS if self.task is None else positional_names(self.task.run)
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:
-        """Sets TAGS, HIDDEN and `origin`. Raises ValueError if the task declares an invalid tag."""
+        """Sets the headers TAGS and HIDDEN, and also `self.origin`.
+
+        Raises ValueError if the task declares an invalid tag.
+        """
         # A receiver of before_task_publish may have replaced the representations.
         if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
             headers[HIDDEN] = True
 
         tags = self.own_tags(headers)
+        # Celery's polling task contains the call of the chord's body, so it gets those tags too.
         if headers["task"] == CHORD_UNLOCK and len(self.args) > 1:
             chord_body = self.args[1]
             body_headers = chord_body["options"].get("headers") or {}
@@ -80,7 +91,7 @@ class Call:
         if parent := current_parent.get():
             inherited, self.origin = parent.inheritance_of(headers["id"])
             is_retry = all(headers[key] == parent.headers[key] for key in ("id", "task"))
-            if is_retry:
+            if is_retry:  # it keeps all earlier tags, even those that a new one would override
                 tags += inherited
         if tags or inherited:
             headers[TAGS] = inherit_tags(tags, inherited)
@@ -91,12 +102,17 @@ class Call:
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
             values = dict(zip(names, self.args, strict=False), **self.kwargs)
-            tags += _declared(self.task).for_call(values, lambda name, value: value, {})["tags"]
+            tags += _tag_templates(self.task).for_call(values, lambda name, value: value, {})[
+                "tags"
+            ]
         return tags
 
 
 def inherit_tags(own: list[str], inherited: list[str]) -> list[str]:
-    """Merges the lists. An own "user:2" overrides an inherited tag of its kind, like "user:1"."""
+    """Returns the own tags, followed by the inherited ones that they do not override.
+
+    A tag overrides those with the same text before the last colon: "user:2" overrides "user:1".
+    """
     kinds = {tag.rpartition(":")[0] for tag in own}
     tags = own + [tag for tag in inherited if tag.rpartition(":")[0] not in kinds]
     return list(dict.fromkeys(tags))[:_MAX_TAGS]
@@ -109,16 +125,18 @@ def _as_list(tags: Any) -> list[str]:
 
 
 @lru_cache(maxsize=4096)
-def _declared(task: Any) -> DeclaredPush:
+def _tag_templates(task: Any) -> DeclaredPush:
+    """Parses the tags of @app.task, such as "user:{user_id}", which for_call() fills in."""
     return DeclaredPush(task.name, inspect.signature(task.run), {"tags": getattr(task, TAGS)})
 
 
 def hide_if_requested(options: dict[str, Any]) -> None:
-    """Adds HIDDEN to the options of send_task() if the call has its own representation.
+    """Adds the header HIDDEN to the options of send_task() if they have argsrepr or kwargsrepr.
 
-    A retry or replacement gets that of the running task, which Celery would drop.
+    Celery drops these two when a task calls retry() or replace(), which would reveal the arguments.
+    They are therefore copied from the running task.
     """
-    parent, headers = _parent_headers(), options.get("headers") or {}
+    parent, headers = _running_task_headers(), options.get("headers") or {}
     for key in REPRS:
         if HIDDEN in parent and options.get("task_id") == parent["id"]:
             options.setdefault(key, parent.get(key) or "")
@@ -126,28 +144,33 @@ def hide_if_requested(options: dict[str, Any]) -> None:
             options["headers"] = {**headers, HIDDEN: True}
 
 
-def _note_message(body: Any, headers: dict[str, Any], **details: Any) -> None:
-    """Completes the Call. The application's receivers run later, and may replace the reprs."""
+def _fill_in_current_call(body: Any, headers: dict[str, Any], **details: Any) -> None:
+    """Copies the arguments and the canvas from the message before Celery serializes it."""
     if (call := current_call.get()) and "task" in headers:
         call.args, call.kwargs, call.canvas = body
         call.reprs = headers.get("argsrepr"), headers.get("kwargsrepr")
 
 
-def _mask_arguments(exception: Any = None, **details: Any) -> None:
-    """Celery ends the message of this error with the real arguments, and logs it next."""
-    if isinstance(exception, MaxRetriesExceededError) and HIDDEN in _parent_headers():
+def _mask_max_retries_error(exception: Any = None, **details: Any) -> None:
+    """Keeps hidden arguments out of the log when a task has used up its retries.
+
+    Celery ends the text of MaxRetriesExceededError with the real arguments, and logs it after this
+    signal. jobqueue masks any text that is registered as a secret.
+    """
+    if isinstance(exception, MaxRetriesExceededError) and HIDDEN in _running_task_headers():
         if arguments := str(exception).partition(" args:")[2]:
             register_secret(arguments.encode(errors="backslashreplace"))
 
 
-signals.before_task_publish.connect(_note_message, weak=False)
-signals.task_failure.connect(_mask_arguments, weak=False)
+signals.before_task_publish.connect(_fill_in_current_call, weak=False)
+signals.task_failure.connect(_mask_max_retries_error, weak=False)
 
 
 def has_hidden_arguments(body: Any, headers: dict[str, Any]) -> bool:
-    """Also true for the signatures in the body, such as callbacks and the rest of a chain."""
+    """Whether the task hides its arguments, or a signature in its body does, such as a callback."""
     if HIDDEN in headers:
         return True
     if headers.get("compression"):
         body = decompress(body, headers["compression"])
+    # A text search needs no deserializing, and also matches "kwargsrepr".
     return "argsrepr" in body if isinstance(body, str) else b"argsrepr" in body

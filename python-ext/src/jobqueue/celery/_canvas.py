@@ -5,6 +5,9 @@
 In chain(export.s(), notify.s(user=7)), only `export` has a job at first, and its message contains
 the call of `notify`. Queue.forget() must find that job when it erases the data of user 7. For this,
 _erasure.py has each signature described here as the job that it would become.
+
+Such a job would inherit tags and an origin (hashes of arguments) from the task that publishes it.
+The body of a chord instead inherits what the chord's members have in common (see _inheritance.py).
 """
 from __future__ import annotations
 
@@ -27,20 +30,21 @@ Item = tuple[str, dict[str, Any], dict[str, Any]]  # a name, a payload and push 
 
 
 def embedded_jobs(app: Any, job: JobInfo) -> Iterator[Item]:
-    """Describes the rest of a chain, callbacks, a chord's body and the calls in a chunk.
+    """Yields a future job for each signature in the message of `job`.
 
-    Raises one of kombu's errors if the application cannot decode the message.
+    These are the rest of a chain, callbacks, a chord's body and the calls in a chunk. Raises one of
+    kombu's errors if the application cannot decode the message.
     """
     message = Message(job, accept=prepare_accept_content(app.conf.accept_content))
     args, kwargs, canvas = message.payload
     arguments = _mapped_signatures(job.name, kwargs) if job.name in MAPS else [args, kwargs]
 
     chord = find_chord(message.headers, args, canvas or {})
-    body = list(_signatures(chord.body)) if chord else []
+    chord_body = list(_signatures(chord.body)) if chord else []
     body_inheritance = read_chord(app, chord.id) if chord else None
     for signature in _signatures([canvas, arguments]):
-        inheritance = body_inheritance if signature in body else None
-        yield _describe(app, signature, message.content_type, inheritance)
+        inheritance = body_inheritance if signature in chord_body else None
+        yield _as_job(app, signature, message.content_type, inheritance)
 
 
 def _signatures(value: Any) -> Iterator[dict[str, Any]]:
@@ -53,6 +57,7 @@ def _signatures(value: Any) -> Iterator[dict[str, Any]]:
 
 
 def _signatures_in_dict(value: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Like _signatures(), for a dict that is a single call, a whole canvas or ordinary data."""
     name = value["task"] if is_celery_signature(value) else None
     is_canvas = name in (*_CONTAINERS, *MAPS)
     if name in MAPS:
@@ -63,8 +68,8 @@ def _signatures_in_dict(value: dict[str, Any]) -> Iterator[dict[str, Any]]:
     nested = list(_signatures(list(value.values())))
     yield from nested
 
-    # Celery also stores a failure under the id of a whole canvas. Repeating the first call with
-    # that id gets this result erased too.
+    # Results are erased by the ids of the yielded signatures, but Celery also stores a failure
+    # under the id of a whole canvas. The first call is therefore yielded again with that id.
     if nested and is_canvas and value["options"].get("task_id"):
         first = nested[0]
         yield {**first, "options": {**first["options"], "task_id": value["options"]["task_id"]}}
@@ -74,14 +79,17 @@ def _mapped_signatures(name: str, kwargs: dict[str, Any]) -> list[dict[str, Any]
     """Returns a signature for each item of a map, starmap or chunks task."""
     return [
         {**kwargs["task"], "args": [item] if name == "celery.map" else item, "immutable": True}
-        for item in kwargs["it"]
+        for item in kwargs["it"]  # Celery's name for the iterable
     ]
 
 
-def _describe(
+def _as_job(
     app: Any, signature: dict[str, Any], content_type: str, inheritance: Inheritance | None
 ) -> Item:
-    """Without `inheritance`, the task inherits from the job that contains it."""
+    """Returns the job that a signature would become, with only the fields that forget() reads.
+
+    If `inheritance` is None, the task inherits from the job that contains it.
+    """
     name, args, options = signature["task"], signature["args"], signature["options"]
     if not signature.get("immutable"):
         args = [_UNKNOWN_RESULT, *args]

@@ -36,20 +36,21 @@ class WorkerCommand:
 
     def start(self) -> None:
         """Returns when the worker has stopped. Exits with 2 if it is misconfigured."""
-        has_terminal = os.isatty(1)  # closing it also sends SIGHUP
+        has_terminal = os.isatty(1)
         try:
             worker = self._worker = CeleryWorker(self.app, self.options)
         except ImproperlyConfigured as error:
             return self._exit_with(error)
         with ExitStack() as cleanup:
-            worker.before_start = lambda: self._prepare(cleanup)
+            worker.before_start = lambda: self._apply_startup_options(cleanup)
             try:
                 self.exitcode = worker.run(as_names(self.options.get("queues")))
             except (ValueError, QueueError) as error:
                 self._exit_with(error)
+        # As in Celery, SIGHUP restarts the worker, unless it may mean that the terminal closed.
         if worker._core.stop_signal() == signal.SIGHUP and not has_terminal:
             flush_output()
-            os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # as Celery does
+            os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
         if self.exitcode:  # Celery 5.2 ignores the attribute
             sys.exit(self.exitcode)
 
@@ -64,17 +65,22 @@ class WorkerCommand:
         print(f"error: {error}", file=sys.stderr)
         sys.exit(1 if isinstance(error, StoreError) else 2)
 
-    def _prepare(self, cleanup: ExitStack) -> None:
+    def _apply_startup_options(self, cleanup: ExitStack) -> None:
+        """Applies --pidfile, --purge and --beat. `cleanup` ends when the worker has stopped."""
         app, options = self.app, self.options
-        once = [f"--{name}" for name in ("pidfile", "purge", "beat") if options.get(name)]
-        if once and app.conf.get("jobqueue_worker", {}).get("rolling_restart"):
-            raise ValueError(f"rolling_restart repeats the command, so remove {', '.join(once)}")
+        # A rolling restart runs the command line again while the old worker finishes its tasks.
+        unrepeatable = [f"--{name}" for name in ("pidfile", "purge", "beat") if options.get(name)]
+        if unrepeatable and app.conf.get("jobqueue_worker", {}).get("rolling_restart"):
+            raise ValueError(
+                f"rolling_restart repeats the command, so remove {', '.join(unrepeatable)}"
+            )
         if options.get("pidfile"):
             cleanup.callback(platforms.create_pidlock(options["pidfile"]).release)
         if options.get("purge"):
             log.warning("--purge deleted %d waiting tasks", app.control.purge())
         if options.get("beat"):
-            app.queue.close()  # the new process closes the descriptors that it inherits
+            # The forked beat process closes its descriptors, so it must inherit no connection.
+            app.queue.close()
             service = beat.EmbeddedService(
                 app,
                 schedule_filename=options.get("schedule_filename"),
@@ -88,13 +94,18 @@ class WorkerCommand:
 
 
 def _scheduler_class(app: Any, name: Any) -> Any:
-    """Returns a subclass of beat's scheduler that skips the entries which a live worker runs."""
+    """Returns a subclass of beat's scheduler that skips the entries which a live worker runs.
+
+    jobqueue's workers can run beat_schedule themselves (see _beat.py). With beat running as well,
+    each task would be sent twice.
+    """
     aliases = {each.name: each.value for each in entry_points(group="celery.beat_schedulers")}
     base = symbol_by_name(name, aliases)
 
     def apply_entry(self: Any, entry: Any, *args: Any, **kwargs: Any) -> None:
-        with suppress(StoreError):  # publishing reports it
-            if any(f"{job_name(entry)}@1" in each["handlers"] for each in app.queue.workers()):
+        handler = f"{job_name(entry)}@1"  # workers list their handlers as NAME@VERSION
+        with suppress(StoreError):  # publishing the task below reports an outage
+            if any(handler in each["handlers"] for each in app.queue.workers()):
                 return log.info('beat skips "%s", because a worker sends it', entry.name)
         base.apply_entry(self, entry, *args, **kwargs)
 
@@ -102,7 +113,7 @@ def _scheduler_class(app: Any, name: Any) -> Any:
 
 
 class BeatCommand(Beat):  # type: ignore[misc]
-    """Celery's beat, which publishes to the store."""
+    """Celery's beat, without the entries that jobqueue's workers send themselves."""
 
     scheduler_cls: Any
 

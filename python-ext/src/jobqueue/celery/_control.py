@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The remote control commands that the store can answer."""
+"""Celery's remote control (app.control), without messages to the workers.
+
+The calling process reads or writes the store, jobqueue's database, and composes the replies that
+Celery's workers would have sent. A node is a worker name, such as celery@host.
+"""
 from __future__ import annotations
 
 from signal import SIGTERM, Signals
@@ -52,11 +56,11 @@ class Control(control.Control):
             )
         try:
             if is_revocation:
-                self._store_revocation(**{"terminate": command == "terminate", **arguments})
+                self._revoke_and_cancel(**{"terminate": command == "terminate", **arguments})
                 if not options.get("reply"):
                     return None
             inspection = _inspect.Inspection(self.app)
-            answer = _confirm if is_revocation else getattr(inspection, command)
+            answer = _revocation_reply if is_revocation else getattr(inspection, command)
             nodes = _select_nodes(sorted(inspection.nodes), destination, **options)
             replies = [{node: answer(node, **arguments)} for node in nodes]
         except StoreError as error:
@@ -66,19 +70,22 @@ class Control(control.Control):
                 callback(reply)
         return replies
 
-    def _store_revocation(
+    def _revoke_and_cancel(
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
     ) -> None:
+        """Marks one or more tasks as revoked, and cancels the jobs that they already have."""
         number = _signal_number(signal or SIGTERM) if terminate else None
         for id in maybe_list(task_id) or ():
             _revocation.mark_revoked(self.app.queue, id, number)
-            if VERSION >= (5, 6, 2):  # before, the state changed only when the task was discarded
+            # Older versions of Celery set this state only when a worker discards the task.
+            if VERSION >= (5, 6, 2):
                 self.app.backend.mark_as_revoked(str(id), "revoked")
             for job_id in _revocation.job_ids(id):
+                # `hard` also interrupts the job if it is running.
                 self.app.queue.cancel(job_id, hard=bool(terminate))
 
 
-def _confirm(node: str, task_id: Any, **_: Any) -> dict[str, str]:
+def _revocation_reply(node: str, task_id: Any, **_: Any) -> dict[str, str]:
     return {"ok": f"tasks {task_id} flagged as revoked"}
 
 

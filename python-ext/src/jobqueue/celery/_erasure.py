@@ -30,15 +30,24 @@ def _has_backend(app: Any) -> bool:
 
 
 def note_result_backend(app: Any) -> None:
-    """Records that a result backend exists, so that forget() fails where it cannot reach it."""
+    """Notes in jobqueue's database that the application has a result backend.
+
+    A program that calls forget() without the Celery application then fails with _NOTICE, instead of
+    leaving the results behind silently.
+    """
     if _has_backend(app):
         app.queue._administer("note_external_records", FRAMEWORK, _NOTICE)
 
 
-def _find_partial_chords(app: Any, ids: set[str]) -> str | None:
-    """Redis has a second copy of an unfinished chord's results, which Celery cannot delete."""
+def _unfinished_chords_message(app: Any, ids: set[str]) -> str | None:
+    """Returns a message if results of these tasks stay in an unfinished chord, or else None.
+
+    The Redis backend keeps a second copy of such results, which Celery has no method to delete.
+    """
     if not str(app.conf.result_backend).startswith(("redis", "sentinel")):
         return None
+    # `ids` also has the tasks' chords. _inheritance.py keeps a result under a chord's id until the
+    # chord has finished.
     chords = [id for id in ids if id.startswith(CHORD_PREFIX) and app.AsyncResult(id).info]
     if not chords or not any(app.AsyncResult(id).ready() for id in ids):
         return None
@@ -49,12 +58,13 @@ def _find_partial_chords(app: Any, ids: set[str]) -> str | None:
     )
 
 
-def _find_unattributable_results(app: Any) -> str | None:
+def _unattributable_results_message(app: Any) -> str | None:
     """Returns a message if results can outlive the jobs and summaries that say whose they are."""
     tasks = [task for name, task in app.tasks.items() if not name.startswith("celery.")]
     if tasks and all(task.ignore_result for task in tasks):
         return None
     expiry = _seconds(app.conf.result_expires) or math.inf
+    # keep_done is how long completed jobs are kept in full.
     if _seconds(app.conf.get("jobqueue_worker", {}).get("keep_done")) >= expiry:
         return None
 
@@ -84,14 +94,18 @@ class Eraser:
         self._app = app
 
     def list_embedded(self, job: JobInfo) -> tuple[Item, ...]:
+        """Returns the calls inside the job's message, described as jobs for forget() to match."""
         return tuple(embedded_jobs(self._app, job))
 
     def erase(self, job_ids: list[str]) -> str | None:
-        """Called last. Returns what remains, if anything."""
+        """Deletes the results of the erased jobs. Returns a message if some may remain, or None."""
         if not _has_backend(self._app):
             return None
+        # A job has the id of its task, possibly with this suffix (see _revocation.job_ids).
         ids = {id.removesuffix(":retry") for id in job_ids}
-        problems = _find_unattributable_results(self._app), _find_partial_chords(self._app, ids)
+        problems = _unattributable_results_message(self._app), _unfinished_chords_message(
+            self._app, ids
+        )
         for id in ids:
             forget_result(self._app, id)
         return "; ".join(filter(None, problems)) or None

@@ -10,6 +10,9 @@ CeleryWorker registers a TaskHandler for each task. For each job, it does this:
    the result, and publishes a retry or the next tasks of a canvas.
 4. It completes, retries or fails the job, according to what the tracer returned.
 
+As in Laravel, to release a job is to return it to its queue. `undo=False` fails a job without
+reversing its durable steps (see jobqueue/steps.py).
+
 If the tracer does not finish, for example after a crash, _failure.py reports the task's end.
 """
 from __future__ import annotations
@@ -57,7 +60,10 @@ def _raise_soft_limit(number: int, frame: Any) -> NoReturn:
 
 @contextmanager
 def _soft_limit(request: Any, seconds: float) -> Iterator[None]:
-    """Unlike a job's timeout, a soft limit lets the task catch the exception and succeed."""
+    """Raises SoftTimeLimitExceeded inside the block after `seconds`.
+
+    A job's timeout cannot serve as this limit, because the task may catch it and still succeed.
+    """
     previous = signal.signal(signal.SIGALRM, _raise_soft_limit)
     deadline = time.monotonic() + float(seconds)
     signal.setitimer(signal.ITIMER_REAL, float(seconds))
@@ -81,25 +87,30 @@ class TaskHandler:
 
     def run(self, job: Job, payload: Any) -> None:
         """The job's handler. Returning completes the job, unless it was released or failed."""
-        request = self._request(job)
+        request = self._build_request(job)
         if HIDDEN in request.request_dict:  # the caller hid the arguments with argsrepr
             mask_values(job, [request.args, request.kwargs])
-        # A manual retry overrides an earlier revocation. A later one has cancelled the job.
+        # An operator who retries a revoked task wants it to run. If the task was revoked again
+        # after that retry, the job is cancelled and the revocation stays.
         if was_retried_manually(job) and not job.is_cancelled():
             end_revocation(self.app.queue, request.id)
 
+        # "rate_limited" says that the producer has already put the job under the rate limit.
+        # "id_was_known" says that the task had its id before it was published, as in a chain.
         if self.has_rate_limit and not payload["rate_limited"]:
-            self._apply_rate_limit(job, request)
+            self._requeue_with_rate_limit(job, request)
         elif payload["id_was_known"] and is_revoked(self.app.queue, request.id):
-            # The task was revoked before it had a job. The release lets the cancellation apply.
+            # The task was revoked before it had a job. Cancelling a running job only marks it, so
+            # it is also released, which ends it as cancelled.
             self.app.queue.cancel(job.id)
             job.release()
-        elif request.expires and request.revoked():
+        elif request.expires and request.revoked():  # Celery revokes a task that has expired
             job.fail(f"the task expired at {request.expires}", undo=False)
         else:
             self._execute(job, request)
 
     def _execute(self, job: Job, request: Any) -> None:
+        """Runs the task, calls the Request's hooks as Celery does, and sets the job's outcome."""
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
@@ -118,7 +129,7 @@ class TaskHandler:
         if failure or run.retry_at is not None:
             self._set_outcome(run, request, failure)
 
-    def _apply_rate_limit(self, job: Job, request: Any) -> None:
+    def _requeue_with_rate_limit(self, job: Job, request: Any) -> None:
         """Returns the job to its queue, in the group of jobs to which the rate_limit applies.
 
         A producer normally sets that group, but cannot if it knows the task only by name.
@@ -128,7 +139,7 @@ class TaskHandler:
         group = job_group(request.request_dict, rate_limited=True)
         job.log("The task did not run. It waits for its rate_limit.")
         job._throttle(0)  # the release does not count as an attempt
-        job._revise((job.name, payload, {"group": group}))
+        job._revise((job.name, payload, {"group": group}))  # the next attempt gets these
         job.release()
 
     def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
@@ -156,6 +167,7 @@ class TaskHandler:
         if is_retry_after_error:
             log.warning("Task %s[%s]: %s", request.name, request.id, str(raised))
 
+        # retry_at is set only for a retry in the same queue, which reuses this job.
         if run.retry_at is not None:
             run.retry_if_requested(raised)
         elif not is_retry:
@@ -164,7 +176,7 @@ class TaskHandler:
             # The retry is a new job in another queue. This one ends, but metrics count its error.
             record_error(job, cause)
 
-    def _request(self, job: Job | JobInfo) -> Any:
+    def _build_request(self, job: Job | JobInfo) -> Any:
         try:
             message = Message(job, self.task, accept=self.accept)
             _args, _kwargs, canvas = message.payload
@@ -177,7 +189,10 @@ class TaskHandler:
         return request
 
     def _trace(self, job: Job, request: Any) -> Any:
-        """Returns the result, the TraceInfo of a failure, the run time and the result as text."""
+        """Runs the task in Celery's tracer, with its time limits.
+
+        Returns the result, the TraceInfo of a failure, the run time and the result as text.
+        """
         core = self.worker._core
         _, requested_seconds = request.time_limits  # the hard and the soft limit
         seconds = requested_seconds or self.task.soft_time_limit or self.worker.soft_time_limit
@@ -192,6 +207,7 @@ class TaskHandler:
             with denied_join_result(), soft_limit:
                 return trace.trace_task(*call, app=self.app, hostname=request.hostname)
         except _Interrupted as exit:
+            # Now that the task has ended, raise the JobTimeout or JobStop that the worker expects.
             _, timeout_or_stop = core.received_interrupt()
             error = timeout_or_stop or exit
             raise error.with_traceback(exit.__traceback__) from None
@@ -210,7 +226,7 @@ class TaskHandler:
             if handler := self.worker.task_signal_handler(number):
                 handler(number, inspect.currentframe())
                 return
-            if number == signal.SIGUSR1:
+            if number == signal.SIGUSR1:  # Celery's signal for the soft time limit
                 raise SoftTimeLimitExceeded
         raise _Interrupted
 
@@ -218,6 +234,6 @@ class TaskHandler:
         """The failure hook, which a worker calls when the job has failed for good."""
         if is_already_reported(info):
             return
-        request = self._request(info)
+        request = self._build_request(info)
         with Parent(request, info).as_current():  # its error callbacks inherit its tags
             report_failure(self.task, request, info, error)

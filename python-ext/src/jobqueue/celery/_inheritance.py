@@ -24,14 +24,15 @@ from celery import states
 from .._core import Job
 from ..records import JobInfo
 
-TAGS = "jobqueue_tags"  # a header, and an option of @app.task
+TAGS = "jobqueue_tags"  # the name of a message header, and of an option of @app.task
 CHORD_PREFIX = "chord:"
-CHORD_UNLOCK = "celery.chord_unlock"  # polls for the end of a chord, unless the backend can count
+# Celery's task that polls for the end of a chord, if the result backend cannot count the members.
+CHORD_UNLOCK = "celery.chord_unlock"
 
 
 class Inheritance(NamedTuple):
     tags: list[str]
-    origin: str  # the context entry "$origin"
+    origin: str  # stored in the job's context (its metadata) as "$origin"
 
 
 class Chord(NamedTuple):
@@ -40,7 +41,11 @@ class Chord(NamedTuple):
 
 
 def find_chord(headers: Mapping[str, Any], args: Any, canvas: Mapping[str, Any]) -> Chord | None:
-    """Returns the chord that waits for a task or for the end of its chain, or that it unlocks."""
+    """Returns the chord that a task belongs to, or None.
+
+    The task may be the chord's polling task, a member, or part of a chain that is a member.
+    `canvas` has the "chord" and "chain" entries of its message.
+    """
     if headers["task"] == CHORD_UNLOCK and len(args) > 1:
         group_id, body = args[:2]
         return Chord(f"{CHORD_PREFIX}{group_id}", body)
@@ -54,8 +59,12 @@ def find_chord(headers: Mapping[str, Any], args: Any, canvas: Mapping[str, Any])
 
 
 def format_origin(app: Any, id: str, arguments: Mapping[str, Any], own_origin: str | None) -> str:
-    """Returns the origin for the tasks that the job `id` publishes."""
-    # Only strings and integers are inherited, and JSON could not hold every float.
+    """Returns the origin for the tasks that the job `id` publishes.
+
+    `own_origin` is what that job has itself inherited, if anything.
+    """
+    # Only strings and integers are hashed. Floats and lists are blanked out beforehand, because
+    # they may contain NaN or infinity, which are not valid JSON.
     values = {name: None if isinstance(v, (float, list)) else v for name, v in arguments.items()}
     return str(app.queue._administer("format_origin", id, json.dumps(values), own_origin))
 
@@ -66,21 +75,26 @@ def forget_result(app: Any, id: str) -> None:
 
 
 @lru_cache(maxsize=256)
-def _common_to_members(chord_id: str) -> dict[str, list[str]]:
-    """Returns this process's copy of the record, which is empty before the first member."""
+def _cached_record(chord_id: str) -> dict[str, list[str]]:
+    """Returns this process's copy of a chord's record, which is empty before the first member.
+
+    lru_cache serves as a map of bounded size: each call with an id returns the same dict, which the
+    caller updates in place.
+    """
     return {}
 
 
 def add_chord_member(app: Any, chord_id: str, member: Inheritance) -> None:
     """Reduces the chord's record to what `member` has too. Call it before publishing the member."""
     _id, *hashes = member.origin.split()
-    common = _common_to_members(chord_id)
+    common = _cached_record(chord_id)
     record = {
         "tags": [tag for tag in common.get("tags", member.tags) if tag in member.tags],
         "hashes": [each for each in common.get("hashes", hashes) if each in hashes],
     }
     stored = common or {"tags": [], "hashes": []}
     if record != stored:
+        # update_state() writes to the result backend under any id.
         app.tasks[CHORD_UNLOCK].update_state(chord_id, states.PENDING, record)
     common.update(record)
 
@@ -98,6 +112,7 @@ class Parent:
         self.app = request.app
         self.headers: Mapping[str, Any] = request.request_dict
         self._request, self._job = request, job
+        # inheritance_of() sets each of these when it first needs it.
         self._for_children: Inheritance | None = None
         self._for_chord_body: Inheritance | None = None
 
@@ -107,13 +122,17 @@ class Parent:
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
-        """The tasks that are published in this block derive from this one."""
+        """Makes this task the parent of those that are published in the block.
+
+        If one of them was the body of a chord, the chord's record is deleted afterwards.
+        """
         token = current_parent.set(self)
         try:
             yield
         finally:
             current_parent.reset(token)
-            if self._for_chord_body and (chord := self.chord):
+            has_published_body = self._for_chord_body is not None
+            if has_published_body and (chord := self.chord):
                 with suppress(Exception):  # the task must not fail now, and the record expires
                     forget_result(self.app, chord.id)
 

@@ -1,8 +1,15 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Answers the commands of app.control.inspect() from the store, in the shapes of Celery's replies.
+"""Answers the commands of app.control.inspect(), in the shapes of Celery's replies.
 
-A node is the set of live workers that have one node name, such as the pools of a host.
+No worker is asked. The answers come from the store (jobqueue's database), which has the jobs and
+each worker's last heartbeat. A node is the set of live workers with one name, such as celery@host.
+
+Celery's lists correspond to the states of jobs as follows:
+
+    active      "reserved" (held by a worker) and running
+    reserved    "reserved" but not started, then "ready" and "blocked" (for example by a limit)
+    scheduled   "delayed"
 """
 from __future__ import annotations
 
@@ -15,7 +22,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from itertools import islice
 from operator import itemgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from kombu.serialization import prepare_accept_content
 from kombu.utils.functional import maybe_list
@@ -26,22 +33,30 @@ from ._settings import node_name
 from ._transport import Message, read_envelope
 
 COMMANDS = "ping active reserved scheduled query_task registered active_queues stats".split()
-_PAGE = 200
+_PAGE_SIZE = 200
 _TIMER_PRIORITY = 6  # Celery reports the priority of its timer's entry, not that of the task
 
 
-def _is_task(job: JobInfo) -> bool:
+class _WorkerJobs(NamedTuple):
+    running: list[JobInfo]
+    prefetched: list[JobInfo]
+
+
+def _is_celery_task(job: JobInfo) -> bool:
     return isinstance(job.payload, dict) and "envelope" in job.payload
 
 
 class Inspection:
-    """Has a method for each of COMMANDS, which returns one node's reply. Use it for one command."""
+    """Has a method for each of COMMANDS, which returns one node's reply.
+
+    An instance caches what it has read, so create one for each command.
+    """
 
     def __init__(self, app: Any) -> None:
         self.app = app
         self.nodes: dict[str, list[dict[str, Any]]] = {}
         for worker in sorted(app.queue.workers(), key=itemgetter("started_at")):
-            # Every Celery application has built-in tasks. The store may have other workers too.
+            # Other workers may share the store. Those of Celery have its built-in tasks.
             if worker["responsive"] and any(h.startswith("celery.") for h in worker["handlers"]):
                 self.nodes.setdefault(node_name(worker["name"], worker["host"]), []).append(worker)
 
@@ -52,14 +67,17 @@ class Inspection:
         return [
             self._describe(node, job, safe) | self._describe_run(worker, job)
             for worker in self.nodes[node]
-            for job in filter(_is_task, self._split_reserved(worker)[0])
+            for job in filter(_is_celery_task, self._jobs_of(worker).running)
         ]
 
     def reserved(self, node: str, safe: bool = False, **_: Any) -> Any:
         return [self._describe(node, job, safe) for job in self._next_tasks[node]]
 
     def scheduled(self, node: str, safe: bool = False, **_: Any) -> Any:
-        """No worker holds a delayed task, so the first node that serves its queue lists it."""
+        """Lists the delayed tasks, each under the first node by name that serves its queue.
+
+        Unlike in Celery, no worker holds such a task, but it must appear exactly once.
+        """
         return [
             {
                 "eta": read_envelope(job)["headers"].get("eta")
@@ -69,7 +87,7 @@ class Inspection:
             }
             for queue in self._queues(node)
             if node == min(each for each in self.nodes if queue in self._queues(each))
-            for job in filter(_is_task, self._jobs(queue, "delayed"))
+            for job in filter(_is_celery_task, self._jobs(queue, "delayed"))
         ]
 
     def query_task(self, node: str, ids: Any = (), **_: Any) -> Any:
@@ -84,7 +102,8 @@ class Inspection:
     def registered(
         self, node: str, taskinfoitems: Any = None, builtins: bool = False, **_: Any
     ) -> Any:
-        """The store has only the names. The attributes are those that the caller's tasks have."""
+        """Lists the node's tasks. Their attributes come from the calling process's application."""
+        # Workers list their handlers as NAME@VERSION. Those named beat:* send periodic tasks.
         names = {h.rpartition("@")[0] for worker in self.nodes[node] for h in worker["handlers"]}
         reply = []
         for name in sorted(names):
@@ -104,7 +123,9 @@ class Inspection:
         return [queue.as_dict(recurse=True) for queue in queues]
 
     def stats(self, node: str, **_: Any) -> Any:
+        """Fields that jobqueue does not measure, such as clock and rusage, have placeholders."""
         app, oldest, size = self.app, self.nodes[node][0], self._concurrency(node)
+        # A worker with 0 processes has no children, and runs tasks itself.
         pids = [
             pid
             for worker in self.nodes[node]
@@ -143,55 +164,63 @@ class Inspection:
     def _jobs(self, queue: str | None, *states: str) -> Iterator[JobInfo]:
         for state in states:
             after = None
-            while page := self.app.queue.jobs(queue, state, _PAGE, after):
+            while page := self.app.queue.jobs(queue, state, _PAGE_SIZE, after):
                 yield from page
                 after = page[-1].cursor
 
     @cached_property
-    def _reserved_jobs(self) -> list[JobInfo]:
+    def _held_jobs(self) -> list[JobInfo]:
         return list(self._jobs(None, "reserved"))
 
     def _is_caller(self, job: JobInfo) -> bool:
+        """Whether this is the job of the task that is calling inspect()."""
         task = self.app.current_worker_task
         return bool(task and job.id in job_ids(task.request.id))
 
-    def _split_reserved(self, worker: dict[str, Any]) -> tuple[list[JobInfo], list[JobInfo]]:
-        """Returns the worker's running jobs and its prefetched ones.
+    def _jobs_of(self, worker: dict[str, Any]) -> _WorkerJobs:
+        """Divides the jobs that a worker holds into running and prefetched ones.
 
-        A heartbeat reports a job up to two seconds after its start. The processes without a
-        reported job are running the first of the other jobs.
+        This is an estimate, because a heartbeat reports a job up to two seconds after its start.
+        Processes without a reported job are assumed to run the jobs that were next in line.
         """
         reported = {job["id"] for job in worker["jobs"]}
-        jobs = [job for job in self._reserved_jobs if job.reserved_by == worker["id"]]
-        known = {job.id for job in jobs if job.id in reported or self._is_caller(job)}
-        jobs.sort(key=lambda job: (job.id not in known, -job.priority, job.enqueued_at))
-        count = max(worker["processes"], len(known), 1)
-        return jobs[:count], jobs[count:]
+        jobs = [job for job in self._held_jobs if job.reserved_by == worker["id"]]
+        surely_running = {job.id for job in jobs if job.id in reported or self._is_caller(job)}
+        jobs.sort(key=lambda job: (job.id not in surely_running, -job.priority, job.enqueued_at))
+        count = max(worker["processes"], len(surely_running), 1)
+        return _WorkerJobs(running=jobs[:count], prefetched=jobs[count:])
 
     @cached_property
     def _next_tasks(self) -> dict[str, list[JobInfo]]:
-        """Applications look for a waiting task in reserved(), so it lists as many as Celery would
-        have prefetched, although most of them are still in their queue."""
+        """The tasks that reserved() lists, by node.
+
+        Applications look for a waiting task in reserved(). Each list is therefore filled up from
+        the node's queues to as many tasks as Celery would have prefetched.
+        """
+        # The nodes share one iterator per queue, so that no task is listed twice.
         waiting: dict[str, Iterator[JobInfo]] = {}
         result = {}
         for node, workers in sorted(self.nodes.items()):
-            tasks = [job for w in workers for job in self._split_reserved(w)[1] if _is_task(job)]
+            tasks = [
+                job for w in workers for job in self._jobs_of(w).prefetched if _is_celery_task(job)
+            ]
             for queue in self._queues(node):
                 jobs = waiting.setdefault(queue, self._jobs(queue, "ready", "blocked"))
                 room = max(self._prefetch_count(node) - len(tasks), 0)
-                tasks += filter(_is_task, islice(jobs, room))
+                tasks += filter(_is_celery_task, islice(jobs, room))
             result[node] = tasks
         return result
 
     def _describe(self, node: str, job: JobInfo, safe: bool) -> dict[str, Any]:
+        """Returns what Celery's Request.info() would. `safe` shows the arguments only as text."""
         accept = prepare_accept_content(self.app.conf.accept_content)
         try:
             message = Message(job, self.app.tasks.get(job.name), accept=accept)
-        except ValueError:  # an invalid edit, which the worker reports
+        except ValueError:  # an operator's edit of the arguments is invalid; show the originals
             message = Message(job, accept=accept)
         args, kwargs = message.headers.get("argsrepr"), message.headers.get("kwargsrepr")
         if not safe:
-            with suppress(Exception):  # not accepted, or the caller lacks a pickled class
+            with suppress(Exception):  # not in accept_content, or a pickled class is missing
                 args, kwargs, _ = message.payload
         return {
             "id": message.headers["id"],
@@ -211,7 +240,9 @@ class Inspection:
         }
 
     def _describe_run(self, worker: dict[str, Any], job: JobInfo) -> dict[str, Any]:
-        started, pid = time.time(), os.getpid() if self._is_caller(job) else None
+        """Returns the fields of a running task. Until a heartbeat reports it, its start is now."""
+        started = time.time()
+        pid = os.getpid() if self._is_caller(job) else None
         for run in worker["jobs"]:
             if run["id"] == job.id:
                 started, pid = run["started_at"].timestamp(), run["pid"]

@@ -35,6 +35,7 @@ class BackendMasking:
             setattr(self._backend, name, method)
 
     def _wrap(self) -> None:
+        """Replaces the backend's two methods with those below, unless that is already done."""
         with self._lock:
             for name in {"store_result", "prepare_exception"} - self._originals.keys():
                 self._originals[name] = getattr(self._backend, name)
@@ -46,7 +47,7 @@ class BackendMasking:
         return self._originals["store_result"](*args, **options)
 
     def prepare_exception(self, *args: Any, **options: Any) -> Any:
-        """Celery returns the class's name and the arguments, or an exception that it can pickle."""
+        """Masks Celery's storable form of an exception: a dict, or with pickle an exception."""
         prepared = self._originals["prepare_exception"](*args, **options)
         if isinstance(prepared, dict):
             return {**prepared, "exc_message": _masked(self._job, prepared["exc_message"])}
@@ -54,7 +55,12 @@ class BackendMasking:
 
 
 def _masked(job: Job, value: Any) -> Any:
-    """Returns the value, or a copy without secrets. Pickling it visits the strings at any depth."""
+    """Returns the value itself if it contains no secret, and otherwise a masked copy.
+
+    A round trip through pickle reaches the strings at any depth of any object. Pickling replaces
+    each string that has a secret by an index into `replacements`, and unpickling inserts the masked
+    string from there. A value that cannot be pickled is reduced to masked text.
+    """
     replacements: list[str | bytes] = []
 
     class Pickler(pickle.Pickler):
@@ -72,7 +78,8 @@ def _masked(job: Job, value: Any) -> Any:
             return replacements[position]
 
     try:
-        Pickler(stream := io.BytesIO()).dump(value)
+        stream = io.BytesIO()
+        Pickler(stream).dump(value)
         return Unpickler(io.BytesIO(stream.getvalue())).load() if replacements else value
     except Exception:  # the failure must still be stored, or its client would wait forever
         text = job._mask(ascii(value).encode()).decode()

@@ -37,7 +37,7 @@ def _step_requirements(app: Any) -> dict[Any, list[Any]]:
     pending = [symbol_by_name(step) for step in app.steps["worker"]]
     while pending:
         step = pending.pop()
-        if step not in requirements and not _is_celerys(step):
+        if step not in requirements and not _is_built_in(step):
             required = [
                 each for each in map(symbol_by_name, step.requires) if each is not TimerStep
             ]
@@ -46,7 +46,7 @@ def _step_requirements(app: Any) -> dict[Any, list[Any]]:
     return requirements
 
 
-def _is_celerys(step: Any) -> bool:
+def _is_built_in(step: Any) -> bool:
     return bool(step.__module__.startswith("celery.worker."))
 
 
@@ -55,21 +55,24 @@ def find_step_errors(app: Any) -> Iterator[str]:
     for step in app.steps["consumer"]:
         yield f"the consumer bootstep {step} is not supported; only worker bootsteps are"
     for step, required in _step_requirements(app).items():
-        for other in filter(_is_celerys, required):
+        for other in filter(_is_built_in, required):
             yield f"the bootstep {step} requires {other}; only Celery's Timer is available"
         if hasattr(step, "register_with_event_loop"):
             yield f"the bootstep {step} needs Celery's event loop; use worker.timer"
 
 
 class Node:
-    """Every process that loads the application creates one. Only the main process starts it."""
+    """The bootsteps, timers and lifecycle signals of one worker, which Celery calls a node.
+
+    Every process that loads the application creates one. Only the main process starts it.
+    """
 
     def __init__(self, worker: CeleryWorker) -> None:
         self.worker = worker
         self.hub = Hub(worker.timer)
         self.has_started = False
         self._started_steps: list[Any] = []
-        self._is_ready = self._is_shutting_down = False
+        self._has_sent_ready = self._has_sent_shutting_down = False
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
         self._pings: PingResponder | None = None
@@ -80,7 +83,11 @@ class Node:
             step.include(worker)  # adds it to worker.steps, if it can be started
 
     def start(self) -> None:
-        """Call this before any task runs, because worker_ready receivers clean up after crashes."""
+        """Starts the bootsteps and sends worker_ready.
+
+        Call this before any task runs, because receivers of worker_ready often clean up after a
+        crash. If jobqueue's database is unavailable, run_timers() sends the signal later.
+        """
         self.has_started = True
         for step in self.worker.steps:
             step.start(self.worker)
@@ -88,12 +95,16 @@ class Node:
         if signals.worker_ready.receivers:
             try:
                 self.worker.queue._ping()
-            except QueueError:  # the worker reports it, and run_timers() continues from here
+            except QueueError:  # the worker logs the outage
                 return
-        self._send_ready()
+        self._start_heartbeat_and_send_ready()
 
     def answer_pings(self) -> None:
-        """Connects to the broker, so call it only after the worker has decided to preload."""
+        """Starts to answer `celery inspect ping` on a Redis broker, unless it already does.
+
+        Call it only after the worker has decided whether to fork its children from this process
+        (preloading). An open connection to the broker would make it decide against that.
+        """
         app = self.worker.app
         if (
             not self._pings
@@ -103,35 +114,36 @@ class Node:
             self._pings = PingResponder(app, self.worker.hostname)
             self.worker.timer.call_repeatedly(POLL_SECONDS, self._pings.poll)
 
-    def _send_ready(self) -> None:
-        self._is_ready = True
+    def _start_heartbeat_and_send_ready(self) -> None:
+        self._has_sent_ready = True
         worker = self.worker
         if not worker.options.get("without_heartbeat"):
             seconds = worker.options.get("heartbeat_interval") or _HEARTBEAT_SECONDS
             signals.heartbeat_sent.send(worker)
             worker.timer.call_repeatedly(seconds, signals.heartbeat_sent.send, (worker,))
-        # As in Celery. Otherwise delay() subscribes to the result, and its socket prevents a fork.
+        # Celery also forbids waiting for results here. Otherwise a receiver's delay() would
+        # subscribe to its result, and that connection would prevent preloading.
         with denied_join_result():
             signals.worker_ready.send(worker)
 
-    def _send_shutting_down(self) -> None:
-        if not self._is_shutting_down and (number := self.worker._core.stop_signal()):
-            self._is_shutting_down = True
+    def _send_shutting_down_if_signalled(self) -> None:
+        if not self._has_sent_shutting_down and (number := self.worker._core.stop_signal()):
+            self._has_sent_shutting_down = True
             signals.worker_shutting_down.send(
                 self.worker.hostname, sig=signal.Signals(number).name, how="Warm", exitcode=0
             )
 
     def run_timers(self) -> float:
-        """Returns the seconds until the next call."""
-        # In a rolling restart, send worker_shutdown now rather than after the last task. By then,
-        # its receivers would remove the probe files of the new worker.
+        """Runs due timers and sends due lifecycle signals. Returns the seconds to the next call."""
+        # In a rolling restart, a new worker starts while this one finishes its tasks. Send
+        # worker_shutdown now, because later its receivers would remove the new one's probe files.
         if self.worker._core.is_replaced():
             self.stop()
         if self._stopped.is_set():
             return 1
-        if not self._is_ready and self.worker.ready():
-            self._send_ready()
-        self._send_shutting_down()
+        if not self._has_sent_ready and self.worker.ready():
+            self._start_heartbeat_and_send_ready()
+        self._send_shutting_down_if_signalled()
         return float(self.hub.fire_timers(min_delay=1, max_delay=1, max_timers=100))
 
     def start_timer_thread(self) -> None:
@@ -143,6 +155,7 @@ class Node:
             pass
 
     def stop(self) -> None:
+        """Stops the timers and bootsteps, and sends worker_shutdown. Further calls do nothing."""
         if not self.has_started or self._stopped.is_set():
             return
         self._stopped.set()
@@ -150,7 +163,7 @@ class Node:
             self._thread.join()
         if self._pings:
             self._pings.close()
-        self._send_shutting_down()
+        self._send_shutting_down_if_signalled()
         self.worker.app.loader.shutdown_worker()
         steps = self._started_steps
         for method in [step.close for step in steps] + [step.stop for step in reversed(steps)]:

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Finds and moves the tasks that plain Celery has published to broker_url, which no worker reads.
+"""Finds and moves the tasks that are left in Celery's broker after a switch to jobqueue.
 
-kombu's Redis transport keeps a queue in one list per priority step, and the messages that workers
+jobqueue's workers read only the store, their own database. BacklogCheck warns of tasks that wait at
+broker_url, and `python -m jobqueue.celery move` moves them with Broker.move().
+
+kombu's Redis transport keeps a queue in one list per priority level, and the messages that workers
 hold in a hash. Its own way to take a message loses it if the process is killed at that moment. Here
 a message goes atomically to a holding list, and leaves that only when the store has it.
 """
@@ -24,15 +27,19 @@ from ._revocation import job_ids
 from ._transport import push, with_queue
 
 CHECK_SECONDS = 10
-_REPEAT_SECONDS = 60
-_UNACKED_SAMPLE = 200  # a worker's master must not read an unbounded hash
+_REPEAT_SECONDS = 60  # the pause after a warning of tasks, or after repeated errors
+_UNACKED_SAMPLE = 200  # a worker's main process must not read an unbounded hash
 
 # Stores a message in a queue. Returns False if it is not a task.
-Store = Callable[[str, Any], bool]
+SaveMessage = Callable[[str, Any], bool]
 
 
-def _read_call(app: Any, body: Any, headers: dict[str, Any]) -> Call:
-    """Sets HIDDEN unless the message has the representation that Celery computes by default."""
+def _read_call_and_mark_hidden(app: Any, body: Any, headers: dict[str, Any]) -> Call:
+    """Returns the task and arguments of a message, and sets HIDDEN if they must not be shown.
+
+    A producer hides arguments by setting argsrepr or kwargsrepr, so these headers are compared with
+    what Celery would compute by default. Arguments that cannot be read count as hidden.
+    """
     try:
         args, kwargs, _ = json.loads(body)
         call = Call(app.tasks.get(headers["task"]), list(args), dict(kwargs))
@@ -68,12 +75,13 @@ def store_message(app: Any, queue: str, message: Any) -> bool:
     body = message.body
     if isinstance(body, bytes) and message.content_encoding == "utf-8":
         body = body.decode()  # as it was published, so that people can read and search it
-    call = _read_call(app, body, headers)
+    call = _read_call_and_mark_hidden(app, body, headers)
     call.add_headers(headers)
+
+    # An interrupted move may have stored this message already.
     job = app.queue.find(job_ids(headers["id"])[0])
     stored = job.payload if job and job.queue == queue and isinstance(job.payload, dict) else {}
     envelope = with_queue(envelope, queue)
-    # An interrupted move may have stored it already.
     if (stored.get("body"), stored.get("envelope")) != (body, json.dumps(envelope)):
         push(app, queue, body, envelope, call, id_was_known=True)
     return True
@@ -85,23 +93,31 @@ class Broker:
     def __init__(self, connection: Any) -> None:
         self.connection = connection
 
-    def move(self, queue: str, store: Store) -> Iterator[bool]:
-        """Yields whether each message was moved. The others stay in the queue."""
+    def move(self, queue: str, save: SaveMessage) -> Iterator[bool]:
+        """Passes each message of the queue to `save`, and yields whether it was moved.
+
+        A message for which `save` returns False stays in the queue.
+        """
         with self.connection.channel() as channel:
             try:
                 channel.queue_declare(queue=queue, passive=True)
             except self.connection.channel_errors as error:
-                if str(getattr(error, "reply_code", "")) == "404":
+                if str(getattr(error, "reply_code", "")) == "404":  # there is no such queue
                     return
                 raise
             while raw := channel.basic_get(queue):
                 message = channel.message_to_python(raw)
-                if is_moved := store(queue, message):
+                if is_moved := save(queue, message):
                     message.ack()
                 yield is_moved
 
 
 class RedisBroker(Broker):
+    """Works directly on the keys of kombu's Redis transport.
+
+    kombu's get_table() returns an exchange's bindings, each as (routing key, pattern, queue).
+    """
+
     def __init__(self, connection: Any) -> None:
         from redis import Redis
 
@@ -111,7 +127,7 @@ class RedisBroker(Broker):
         self.prefix = self.channel.global_keyprefix or ""
         self.unacked_key = self.prefix + self.channel.unacked_key
 
-    def _lists(self, queue: str) -> list[str]:
+    def _priority_lists(self, queue: str) -> list[str]:
         name, separator = self.prefix + queue, self.channel.sep
         return [f"{name}{separator}{n}" if n else name for n in self.channel.priority_steps]
 
@@ -126,13 +142,15 @@ class RedisBroker(Broker):
         return {
             binding[-1]
             for exchange in exchanges
+            # These exchanges carry remote control commands and events.
             if not exchange.endswith((".pidbox", "celeryev"))
             for binding in self.channel.get_table(exchange)
         }
 
     def count(self, queue: str) -> int:
+        """Returns the number of waiting messages. Keys that are not lists are ignored."""
         with self.client.pipeline() as pipeline:
-            for key in *self._lists(queue), self._holding_list(queue):
+            for key in *self._priority_lists(queue), self._holding_list(queue):
                 pipeline.llen(key)
             return sum(n for n in pipeline.execute(raise_on_error=False) if isinstance(n, int))
 
@@ -145,7 +163,7 @@ class RedisBroker(Broker):
             yield min(bound, default=routing_key), tag, content
 
     def release_unacked(self, queues: list[str]) -> None:
-        """Lets move() take these messages."""
+        """Puts the messages that Celery's workers have taken into the holding list, for move()."""
         for queue, tag, content in self.unacked():
             if queue in queues:
                 with self.client.pipeline() as transaction:
@@ -154,24 +172,26 @@ class RedisBroker(Broker):
                     transaction.zrem(self.prefix + self.channel.unacked_index_key, tag)
                     transaction.execute()
 
-    def _take(self, queue: str) -> Iterator[bytes]:
+    def _take_into_holding_list(self, queue: str) -> Iterator[bytes]:
         holding = self._holding_list(queue)
-        yield from reversed(self.client.lrange(holding, 0, -1))
-        for key in self._lists(queue):
+        yield from reversed(self.client.lrange(holding, 0, -1))  # held before this call
+        for key in self._priority_lists(queue):
             while (raw := self.client.rpoplpush(key, holding)) is not None:
                 yield raw
 
-    def move(self, queue: str, store: Store) -> Iterator[bool]:
+    def move(self, queue: str, save: SaveMessage) -> Iterator[bool]:
         holding = self._holding_list(queue)
-        for raw in self._take(queue):
+        for raw in self._take_into_holding_list(queue):
             try:
                 message = self.channel.message_to_python(json.loads(raw))
             except (ValueError, KeyError, TypeError):
                 message = None
-            if is_moved := message is not None and store(queue, message):
+            is_moved = message is not None and save(queue, message)
+            if is_moved:
                 self.client.lrem(holding, -1, raw)
             yield is_moved
-        while self.client.rpoplpush(holding, self._lists(queue)[0]) is not None:
+        # What is still in the holding list is not a task, and returns to the queue.
+        while self.client.rpoplpush(holding, self._priority_lists(queue)[0]) is not None:
             pass
 
 
@@ -187,7 +207,7 @@ def open_broker(app: Any, url: str | None = None, **transport_options: Any) -> I
 
 
 def short_timeouts(app: Any) -> dict[str, Any]:
-    """Returns the options of kombu's Redis transport for a worker's master, which must not wait."""
+    """Returns options for kombu's Redis transport that keep a worker's main process responsive."""
     from redis.backoff import NoBackoff
     from redis.retry import Retry
 
@@ -210,6 +230,7 @@ class BacklogCheck:
         try:
             counts = self._count()
         except Exception as error:
+            # Only the first error in a row is logged, and the later ones slow the checks down.
             self._next_time = time.monotonic() + (_REPEAT_SECONDS if self._has_failed else 0)
             if not self._has_failed:
                 log.warning("cannot check broker_url for tasks of plain Celery: %s", error)
@@ -226,7 +247,11 @@ class BacklogCheck:
             )
 
     def _count(self) -> Counter[str]:
-        """Keeps no connection, because one that is open at the start prevents preloading."""
+        """Returns the number of tasks in each queue that has any.
+
+        It connects anew each time, because a worker that has an open connection when it starts
+        would load the application again in each child instead of forking.
+        """
         with open_broker(self.app, None, **short_timeouts(self.app)) as broker:
             assert isinstance(broker, RedisBroker)
             counts = Counter({queue: broker.count(queue) for queue in self.queues})

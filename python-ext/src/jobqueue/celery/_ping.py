@@ -3,7 +3,7 @@
 """Answers the pings of plain Celery on a Redis broker.
 
 Many probes run `celery inspect ping` with only the broker's URL, because loading the application is
-slow. They know nothing of the store.
+slow. Such a probe runs no code of jobqueue, so it sends its ping through Celery's broker.
 """
 from __future__ import annotations
 
@@ -49,6 +49,7 @@ class PingResponder:
             self._resources.close()
 
     def _connect(self) -> Any:
+        """Subscribes to Celery's remote control messages, and returns the connection."""
         broker = open_broker(self.app, None, **short_timeouts(self.app))
         connection = self._resources.enter_context(broker).connection
         mailbox = Mailbox(self.app.conf.control_exchange, "fanout", connection, serializer="json")
@@ -59,7 +60,7 @@ class PingResponder:
         )
 
         def receive(body: Any, message: Any) -> None:
-            # Celery's own workers greet each other here during a switch.
+            # Ignore other commands, such as the "hello" of Celery workers that are still running.
             if body.get("method") == "ping":
                 node.handle_message(body, message)
 

@@ -29,7 +29,9 @@ class TaskRun:
 
     def __init__(self, job: Job, headers: dict[str, Any]) -> None:
         self.job, self.headers = job, headers
-        self.retry_at: float | None = None  # a Unix time
+        # The Unix time at which the retry is due, 0 for at once, or None if there is no retry.
+        self.retry_at: float | None = None
+        # The exception in whose `except` block the task called retry().
         self._handled_error: BaseException | None = None
 
     @contextmanager
@@ -41,19 +43,26 @@ class TaskRun:
             current_run.reset(token)
 
     def is_retry(self, headers: dict[str, Any]) -> bool:
-        """A task that replace() publishes has the same id too, but does not count a retry."""
+        """Whether a message with these headers is a retry of the running task.
+
+        The id is not enough, because replace() reuses it. Only retry() increases `retries`.
+        """
         is_same_task = (headers["id"], headers["task"]) == (self.headers["id"], self.job.name)
         return is_same_task and (headers.get("retries") or 0) > (self.headers.get("retries") or 0)
 
     def revise(self, payload: dict[str, Any], options: dict[str, Any]) -> None:
         """Sets the payload and push options of the job's next attempt."""
+        # This count lets _transport.Message tell the retry's first delivery from a redelivery.
         payload = {**payload, "earlier_runs": self.job.attempt + self.job.releases}
         self.job._revise((self.job.name, payload, options))
         self.retry_at = options["at"].timestamp() if "at" in options else 0
         self._handled_error = sys.exc_info()[1]
 
     def retry_if_requested(self, raised: Any) -> None:
-        """Retries the job if the task has asked for that, even if it went on with throw=False."""
+        """Returns the job to its queue if the task has called retry(), even with throw=False.
+
+        `raised` is the exception that ended the task. Any other value means that there was none.
+        """
         if self.retry_at is None or self.job._outcome is not None:
             return
 
@@ -73,8 +82,9 @@ class ConsumedJobs:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._waiting: dict[str, TaskRun] = {}  # by task id
-        self._running: dict[Job, bool] = {}  # whether the message has been acknowledged
+        self._waiting: dict[str, TaskRun] = {}  # received but not started, by task id
+        # Has an entry for each running job, which says whether its message is acknowledged.
+        self._running: dict[Job, bool] = {}
 
     def add(self, job: Job, headers: dict[str, Any]) -> None:
         # Connecting at import would slow down each task of jobqueue's own worker.
@@ -84,22 +94,23 @@ class ConsumedJobs:
             self._waiting[headers["id"]] = TaskRun(job, headers)
 
     def acknowledge(self, job: Job) -> None:
+        """Completes the job, or leaves that to _on_postrun() if its task is still running."""
         with self._lock:
-            self._forget(job)
+            self._remove_from_waiting(job)
             if job in self._running:
                 self._running[job] = True
-            elif job._outcome is None:
+            elif job._outcome is None:  # not yet completed, failed or returned to its queue
                 job.done()
 
     def reject(self, job: Job, requeue: bool) -> None:
         with self._lock:
-            self._forget(job)
+            self._remove_from_waiting(job)
             if job._outcome is None:
                 if requeue:
                     return job.release()
                 return job.fail("a consumer rejected the message", undo=False)
 
-    def _forget(self, job: Job) -> None:
+    def _remove_from_waiting(self, job: Job) -> None:
         self._waiting = {id: run for id, run in self._waiting.items() if run.job is not job}
 
     def _on_prerun(self, task_id: str, **details: Any) -> None:
@@ -114,7 +125,8 @@ class ConsumedJobs:
             if run and run.job in self._running and run.headers["id"] == task_id:
                 current_run.set(None)
                 run.retry_if_requested(retval)
-                if self._running.pop(run.job) and run.job._outcome is None:
+                is_acknowledged = self._running.pop(run.job)
+                if is_acknowledged and run.job._outcome is None:
                     run.job.done()
 
 

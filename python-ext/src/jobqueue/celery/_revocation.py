@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""The job ids of a task, and the records of its revocation.
+"""Derives job ids from a Celery task's id, and remembers which tasks are revoked.
 
-revoke() cancels the task's jobs. A later task of a chain has no job yet, so it also leaves a
-marker: a completed, retained job whose id is derived from the task's. A second marker has the Unix
-signal of a termination, if that is not SIGTERM.
+revoke() cancels the task's jobs. A later task of a chain has no job yet, so revoke() also leaves a
+marker, which a worker looks up before it runs that task. A marker is a dummy job that serves as a
+key with an expiry: it is completed at once, and then kept for _MARKER_SECONDS.
+
+    TASK_ID:revoked   The task is revoked.
+    TASK_ID:signal    The payload is the Unix signal that terminates the task, if not SIGTERM.
 """
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from typing import Any
 from ..errors import NotFound, StoreError
 from ..queue import Queue
 
-_MARKERS = "celery.revoked"  # their name and their queue
+_MARKERS = "celery.revoked"  # the job name and the queue of all markers
 _MARKER_SECONDS = 3 * 3600  # as long as Celery's workers remember a revocation
 _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
@@ -41,6 +44,7 @@ def is_revoked(queue: Queue, task_id: Any) -> bool:
 
 
 def termination_signal(queue: Queue, task_id: Any) -> int:
+    """Returns the signal that was given to revoke(), or SIGTERM if none can be read."""
     with suppress(StoreError):
         if marker := queue.find(_marker_id(task_id, "signal")):
             return int(marker.payload)
@@ -54,6 +58,7 @@ def mark_revoked(queue: Queue, task_id: Any, signal: int | None) -> None:
 
 
 def end_revocation(queue: Queue, task_id: Any) -> None:
+    """Deletes the task's markers, so that it can run again."""
     for id in _marker_id(task_id), _marker_id(task_id, "signal"):
         if queue.find(id):
             with suppress(NotFound):  # the marker has just expired
@@ -61,6 +66,7 @@ def end_revocation(queue: Queue, task_id: Any) -> None:
 
 
 def _add_marker(queue: Queue, id: str, payload: int | None = None) -> None:
+    """Stores a marker, unless it exists. The push options keep it readable after it is done."""
     queue.push(
         _MARKERS,
         payload,
@@ -70,5 +76,6 @@ def _add_marker(queue: Queue, id: str, payload: int | None = None) -> None:
         idempotent_for=_MARKER_SECONDS,
         track=True,
     )
+    # No worker serves this queue, so complete the marker here, with any that a crash has left.
     while marker := queue.reserve(_MARKERS):
         marker.done()

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""Translates Celery's settings, and finds the features that jobqueue does not support."""
+"""Translates Celery's settings, and finds the features that jobqueue does not support.
+
+The store is the database in which jobqueue keeps jobs, and a DSN is its connection string.
+"""
 from __future__ import annotations
 
 import math
@@ -21,19 +24,25 @@ from .._passwords import Dsn
 from .._process import instances
 from ..queue import Queue
 
+# Texts for errors and warnings.
 RPC = 'the result backend "rpc" is not supported; use another one, such as Redis or a database'
 EVENTS = "Celery's events are not sent, so Flower shows nothing; use jobqueue's dashboard"
 KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
 
 _MAX_PRIORITY = 9
-# Celery does not limit the size of a message, and failed tasks never fill its broker.
+# Celery does not limit the size of a message, so allow 64 MiB. It does not keep failed tasks in its
+# broker, so delete them after 14 days.
 _STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 14 * 86400}
 _BROKER_SETTINGS = "user", "password", "port", "vhost", "transport"
 _UNSENT_SIGNALS = "task_rejected", "task_unknown", "worker_before_create_process"
 
 
 class NoStore(ImproperlyConfigured, ConnectionError):
-    """Applications catch OSError, because Celery without a broker fails to connect to localhost."""
+    """The settings name no usable store.
+
+    It is also a ConnectionError, because plain Celery without a broker fails to connect to
+    localhost, and applications catch that error.
+    """
 
 
 def open_store(app: Any) -> Queue:
@@ -51,6 +60,7 @@ def open_store(app: Any) -> Queue:
 
 
 def _dsn(conf: Any) -> str:
+    """Returns the configured DSN, or derives one from the broker's settings. Raises ValueError."""
     url = conf.broker_write_url
     if str(url).startswith("memory:"):  # the settings of a test never reach the real store
         return "memory:"
@@ -97,7 +107,7 @@ def _sentinel_dsn(urls: list[str], transport: Any) -> tuple[str, dict[str, Any]]
 
 
 def _tls_options(use_ssl: Any) -> dict[str, Any]:
-    """A DSN accepts the names that broker_use_ssl has for Redis."""
+    """Converts broker_use_ssl to options of a Redis DSN, which accepts the same keys."""
     options = dict(use_ssl) if isinstance(use_ssl, dict) else {}
     if not isinstance(mode := options.get("ssl_cert_reqs", ""), str):
         options["ssl_cert_reqs"] = ssl.VerifyMode(mode or 0).name
@@ -110,6 +120,7 @@ def as_names(names: Any) -> list[str]:
 
 
 def node_name(worker_name: str | None, host: str) -> str:
+    """Returns the worker's name if it has Celery's form NAME@HOST, or else Celery's default."""
     return worker_name if worker_name and "@" in worker_name else f"celery@{host}"
 
 
@@ -121,7 +132,12 @@ def pool_name(pool: Any) -> str:
 
 
 def job_priority(app: Any, queue_name: str, priority: Any) -> int:
-    """Keeps the order of the former broker: 0 runs first on Redis, and last on RabbitMQ."""
+    """Converts a Celery priority to jobqueue's, which is from 0 to 9 with 9 running first.
+
+    The order stays that of the former broker. On Redis, 0 runs first, so the scale is reversed. On
+    RabbitMQ, the queue's maximum runs first, so the priority is scaled to that maximum. Any other
+    broker counts as RabbitMQ if the queue declares a maximum, and otherwise as Redis.
+    """
     given = max(int(priority or 0), 0)
     scheme = str(app.conf.broker_url).partition(":")[0]
     if "redis" not in scheme and "sentinel" not in scheme:  # broker_url may be a list
@@ -130,7 +146,8 @@ def job_priority(app: Any, queue_name: str, priority: Any) -> int:
             queue.max_priority or (queue.queue_arguments or {}).get("x-max-priority")
         )
         if maximum or "amqp" in scheme:
-            return min(math.ceil(given * _MAX_PRIORITY / int(maximum or 9)), _MAX_PRIORITY)
+            scaled = math.ceil(given * _MAX_PRIORITY / int(maximum or _MAX_PRIORITY))
+            return min(scaled, _MAX_PRIORITY)
     return max(_MAX_PRIORITY - given, 0)
 
 
@@ -141,16 +158,16 @@ def starts_per_second(task: Any) -> float:
     return float(rate(task.rate_limit))
 
 
-def _pool_options(app: Any, command: dict[str, Any], concurrency: int) -> dict[str, Any]:
-    tasks = command.get("max_tasks_per_child") or app.conf.worker_max_tasks_per_child
-    kilobytes = command.get("max_memory_per_child") or app.conf.worker_max_memory_per_child
+def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -> dict[str, Any]:
+    tasks = command_line.get("max_tasks_per_child") or app.conf.worker_max_tasks_per_child
+    kilobytes = command_line.get("max_memory_per_child") or app.conf.worker_max_memory_per_child
     options = {
         "processes": concurrency,
         "recycle_jobs": int(tasks or 0),
         "recycle_memory": math.ceil(int(kilobytes or 0) / 1024),
-        "timeout": command.get("time_limit") or 0,
+        "timeout": command_line.get("time_limit") or 0,
     }
-    if sizes := as_names(command.get("autoscale")):  # --autoscale=MAX[,MIN]
+    if sizes := as_names(command_line.get("autoscale")):  # --autoscale=MAX[,MIN]
         maximum = int(sizes[0])
         minimum = int(sizes[1]) if len(sizes) > 1 else 0
         options |= {"max_processes": maximum, "processes": minimum or 1}
@@ -165,21 +182,24 @@ def _has_strict_queue_order(app: Any) -> bool:
 
 def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     """Returns the worker options that behave like Celery's worker with its settings and options."""
-    app, command = worker.app, worker.options
+    app, command_line = worker.app, worker.options
+    # These suit the solo pool: no child processes and no time limit.
     options: dict[str, Any] = {"preload": "auto", "processes": 0, "timeout": 0}
     if worker.pool_cls != "solo":
-        options |= _pool_options(app, command, worker.concurrency)
-    if command.get("hostname"):
+        options |= _prefork_options(app, command_line, worker.concurrency)
+    if command_line.get("hostname"):
         options["name"] = worker.hostname
-    if command.get("logfile"):
-        options["output"] = os.path.abspath(node_format(command["logfile"], worker.hostname))
+    if command_line.get("logfile"):
+        options["output"] = os.path.abspath(node_format(command_line["logfile"], worker.hostname))
 
     # By default, Celery takes from its queues in turn.
     if queue_count > 1 and not _has_strict_queue_order(app):
         options["weights"] = [1] * queue_count
 
-    # A child that loaded the application itself would send these signals again, so it is forked
-    # from a loaded one. That is unsafe on macOS, and Django and Sentry always add receivers.
+    # Celery sends these signals once, but a child that loads the application itself would repeat
+    # them. preload=True prevents that by always forking children from the loaded main process. This
+    # is limited to Linux: forking is unsafe on macOS, and would affect every project with Django or
+    # Sentry, which always add receivers.
     startup_signals = signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup
     if sys.platform == "linux" and any(signal.receivers for signal in startup_signals):
         options["preload"] = True
@@ -187,7 +207,7 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
 
 
 def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
-    """Yields each feature without which tasks would not run as they did."""
+    """Yields a message for each unsupported feature that must keep the worker from starting."""
     if str(app.conf.result_backend).startswith("rpc"):
         yield RPC
     if pool not in ("prefork", "solo"):
@@ -226,7 +246,10 @@ def asks_for_events(conf: Any) -> bool:
 
 
 def find_warnings(app: Any, runs_beat: bool) -> Iterator[str]:
-    """Yields each missing feature that libraries declare even if nothing uses it."""
+    """Yields a message for each unsupported feature that the worker can start without.
+
+    These are not errors, because libraries enable them even if the application does not use them.
+    """
     if asks_for_events(app.conf):
         yield EVENTS
     for name in _UNSENT_SIGNALS + (("beat_init",) if runs_beat else ()):

@@ -2,6 +2,10 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """The kombu transport, which stores each task message as a job that has the task's name.
 
+Publishing goes from app.send_task() through Channel.basic_publish() to push(), which writes to the
+store, jobqueue's database. Message turns a job back into a message. A job's group is a key to which
+limits apply, and is unrelated to Celery's group().
+
 The job's payload is a map:
 
     $arguments      the named arguments, which operators see and select by
@@ -51,12 +55,13 @@ from ._retry import consumed_jobs, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import EVENTS, RPC, job_priority
 
-# Arguments from send_task() for push(). As options, they would reach routers and signal receivers.
+# Carries id_was_known and rate_limited from send_task() to push(). As Celery options, they would
+# also reach the application's routers and signal receivers.
 push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
 FRAMEWORK = "celery"  # tells Queue.forget() that a job needs the hooks in _erasure.py
 MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
 _MAX_REPR = 1024  # characters, as in Celery
-_OUTAGE_SECONDS = 300  # longer than a failover
+_OUTAGE_SECONDS = 300  # how long a task waits for the store; longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
 
@@ -65,6 +70,7 @@ def rate_limit_group(task_name: str) -> str:
 
 
 def job_group(headers: dict[str, Any], rate_limited: bool) -> str | None:
+    """Returns the group of the task's rate_limit, or else the one that the caller named, if any."""
     name: str = headers["task"]
     group: str | None = headers.get("jobqueue_group")
     if rate_limited and group:
@@ -89,6 +95,7 @@ def build_payload(
 def _build_options(
     app: Any, queue: str, body: Any, envelope: dict[str, Any], rate_limited: bool
 ) -> dict[str, Any]:
+    """Translates the message's headers and properties to options of Queue.push()."""
     headers = envelope["headers"]
     options: dict[str, Any] = {
         "queue": queue,
@@ -98,8 +105,8 @@ def _build_options(
     if TAGS in headers:
         options["tags"] = headers[TAGS]
     if has_hidden_arguments(body, headers):
-        options["sensitive"] = ["body", "envelope"]
-    if hard_limit := (headers.get("timelimit") or [None])[0]:
+        options["sensitive"] = ["body", "envelope"]  # operators do not see these keys
+    if hard_limit := (headers.get("timelimit") or [None])[0]:  # the header is [hard, soft]
         options["timeout"] = float(hard_limit)
     if headers.get("eta"):
         options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
@@ -115,6 +122,7 @@ def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, 
     $chord      the id of the chord that waits for the task
     """
     context = {"$origin": call.origin} if call.origin else {}
+    # Every serialized signature has this key, so a text search finds one without decoding.
     signature_key = "subtask_type" if isinstance(body, str) else b"subtask_type"
     is_container = headers["task"] in MAPS or headers["task"] == CHORD_UNLOCK
     if is_container:
@@ -127,16 +135,25 @@ def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, 
 
 
 def _note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
-    """Records a new member of a chord. A member's retry, replacement or chain is not a new one."""
+    """If the task is a new member of a chord, updates what the chord's body will inherit.
+
+    The body gets the tags and argument hashes that all members share. A task that a member
+    publishes for the same chord (a retry, a replacement or the rest of a chain) is not a new
+    member.
+    """
     headers, parent = envelope["headers"], current_parent.get()
     chord = find_chord(headers, call.args, call.canvas)
     if chord and not (parent and parent.chord and parent.chord.id == chord.id):
+        # "member" is a placeholder for the job id, which add_chord_member() ignores.
         origin = format_origin(app, "member", call.arguments(envelope), call.origin)
         add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))
 
 
 def with_queue(envelope: dict[str, Any], queue: str) -> dict[str, Any]:
-    """Notes the queue for read_envelope(), unless the routing key names it."""
+    """Returns the envelope with the queue's name added, unless the routing key is that name.
+
+    read_envelope() needs the original queue to notice that an operator has moved the job.
+    """
     is_named = envelope["delivery_info"]["routing_key"] == queue
     return envelope if is_named else {**envelope, "queue": queue}
 
@@ -162,13 +179,14 @@ def push(
     if run and run.is_retry(headers):
         if queue == run.job.queue and run.retry_at is None:
             if options["group"] == job_group(run.headers, run.job.payload["rate_limited"]):
-                del options["group"]  # naming it would cost the job its turn in an ordered group
+                # Setting the same group again would cost the job its place in the group's order.
+                del options["group"]
             return run.revise(payload, options)
         options["context"] = {"retry_of": run.job.id}  # a running job cannot change its queue
 
     if context := _build_context(call, body, headers):
         options["context"] = {**options.get("context", {}), **context}
-    # A revoked task is due at once, so that a worker discards it while the revocation is known.
+    # A revoked task loses its delay, because the revocation could expire before the task is due.
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
 
@@ -180,8 +198,12 @@ def push(
     app.queue.push(name, payload, **options)
 
 
-def _call_store(app: Any, function: Callable[..., Any], *args: Any, **options: Any) -> Any:
-    """In a task, waits for an unavailable store. An error would end its chain or its retries."""
+def _retry_during_outage(app: Any, function: Callable[..., Any], *args: Any, **options: Any) -> Any:
+    """Calls `function`. Inside a task, repeats it while the store is down, up to _OUTAGE_SECONDS.
+
+    An error there would lose the task's retry or the rest of its chain. Other callers get the error
+    at once.
+    """
     deadline = time.monotonic() + _OUTAGE_SECONDS
     while True:
         try:
@@ -210,7 +232,8 @@ def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
     if isinstance(job, Job) and was_retried_manually(job):
         envelope["headers"]["expires"] = None
     if "$rerun_of" in job.context and envelope["headers"]["id"] != job.id:
-        # Until its first retry(), a rerun has the message of the task that it repeats.
+        # An operator has run a task again as a new job. That job has a copy of the original's
+        # message until its first retry(), so give it an identity of its own.
         envelope["headers"].update(id=job.id, root_id=job.id, parent_id=None, retries=0)
         envelope["headers"].update(eta=None, expires=None, group=None, group_index=None)
         envelope["properties"]["correlation_id"] = job.id
@@ -230,20 +253,26 @@ def _edit_body(task: Any, payload: dict[str, Any], headers: dict[str, Any]) -> s
 
 
 class Message(kombu.Message):
-    """The task message in a job. The job is its delivery tag. Edits need the `task`."""
+    """The task message in a job. The job itself serves as the delivery tag.
+
+    An operator's edits of the arguments are applied only if `task` is given. An invalid edit then
+    raises ValueError.
+    """
 
     def __init__(self, job: Job | JobInfo, task: Any = None, **options: Any) -> None:
         body, envelope = job.payload["body"], read_envelope(job)
         if task is not None and job.payload.get("$edits"):
             body = _edit_body(task, job.payload, envelope["headers"])
         super().__init__(body, job, **envelope, **options)
+
+        # The message is redelivered if the job has run since the message was published.
         runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
         if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True
 
 
 class _RedisClient:
-    """Applications commonly read a queue's length with channel.client.llen(queue)."""
+    """Stands in for channel.client, with whose llen() applications often read a queue's length."""
 
     def __init__(self, channel: Channel) -> None:
         self.llen = channel.count_waiting
@@ -291,10 +320,15 @@ class Channel(virtual.Channel):
         if call.canvas.get("chord") or call.canvas.get("chain"):
             _note_chord_member(self.app, call, envelope)
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
-            _call_store(self.app, push, self.app, queue, message["body"], envelope, call, **flags)
+            _retry_during_outage(
+                self.app, push, self.app, queue, message["body"], envelope, call, **flags
+            )
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
-        """The store keeps no bindings, so they come from the application's task_queues."""
+        """Returns the names of the queues that the exchange routes to, or raises an error.
+
+        The store keeps no bindings, so they come from the application's task_queues.
+        """
         for queue in list(self.app.amqp.queues.values()):
             maybe_declare(queue, self)
         kind = self.typeof(exchange)
@@ -309,7 +343,7 @@ class Channel(virtual.Channel):
         )
 
     def count_waiting(self, queue: str) -> int:
-        stats = _call_store(self.app, self.app.queue.stats, queue, minutes=0)
+        stats = _retry_during_outage(self.app, self.app.queue.stats, queue, minutes=0)
         return int(stats.ready + stats.blocked)
 
     def queue_declare(self, *args: Any, **options: Any) -> Any:
@@ -364,6 +398,7 @@ class Channel(virtual.Channel):
         consumed_jobs.acknowledge(job)
 
     def basic_reject(self, job: Job, requeue: bool = False, *args: Any, **options: Any) -> None:
+        # kombu must not requeue a copy of the message, because the job itself is requeued.
         super().basic_reject(job, False, *args, **options)
         consumed_jobs.reject(job, requeue)
 
@@ -382,5 +417,5 @@ class Transport(virtual.Transport):
     def establish_connection(self, *args: Any, **options: Any) -> Any:
         if str(self.app.conf.result_backend).startswith("rpc"):
             raise ImproperlyConfigured(RPC)
-        _call_store(self.app, self.app.queue._ping)
+        _retry_during_outage(self.app, self.app.queue._ping)
         return super().establish_connection(*args, **options)

@@ -1,6 +1,16 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""The worker of a Celery application: its start-up, and the signals of Celery's own worker."""
+"""The worker of a Celery application: its start-up, and the signals of Celery's own worker.
+
+_run_worker() sends Celery's start-up signals, registers a job handler for each task, and saves the
+rate limits in the store, jobqueue's database. It then runs in one of two ways:
+
+- The main process (the master) supervises child processes, which run the tasks. A child is either
+  forked, or spawned: it then executes the program anew, including _run_worker().
+- With --pool=solo or --processes=0, the main process runs the tasks itself.
+
+In both, the main process starts the Node, which runs Celery's bootsteps and timers (see _node.py).
+"""
 from __future__ import annotations
 
 import math
@@ -41,7 +51,7 @@ class CeleryWorker(Worker):
     that command runs the worker.
     """
 
-    _traces_with_sentry = False  # Sentry's Celery integration does
+    _traces_with_sentry = False  # Sentry's Celery integration already traces tasks
 
     def __init__(self, app: Any, options: dict[str, Any] | None = None) -> None:
         app.loader.init_worker()  # imports the task modules
@@ -58,8 +68,9 @@ class CeleryWorker(Worker):
         self._read_settings()
         self._node: Node | None = None  # exists during run()
         self._start_error: BaseException | None = None
+        # The handlers of Unix signals from before worker_process_init, by signal number.
         self._inherited_handlers: dict[int, Any] = {}
-        self._has_tasks = False
+        self._has_registered_tasks = False
         self._has_custom_logging = False
         self.on("child.started", self._on_child_started)
         self.on("child.stopping", self._on_child_stopping)
@@ -75,8 +86,8 @@ class CeleryWorker(Worker):
     def task_signal_handler(self, number: int) -> Any:
         """Returns the handler that a task or worker_process_init has set for a Unix signal."""
         handler = signal.getsignal(number) if number in self._inherited_handlers else None
-        is_own = callable(handler) and handler is not self._inherited_handlers[number]
-        return handler if is_own else None
+        is_from_application = callable(handler) and handler is not self._inherited_handlers[number]
+        return handler if is_from_application else None
 
     def _run_one(self, queues: Any) -> bool:
         self._register_tasks()
@@ -104,12 +115,15 @@ class CeleryWorker(Worker):
         return code
 
     def _set_up(self, queues: list[str]) -> None:
-        """Follows the order of Celery's worker, because receivers may change the application."""
+        """Selects the queues, sets up logging and sends Celery's start-up signals.
+
+        The order is that of Celery's worker, because receivers may change the application.
+        """
         app, options = self.app, self.options
         options.setdefault("queues", queues)
         trace.setup_worker_optimizations(app, self.hostname)
         signals.celeryd_init.send(self.hostname, instance=self, conf=app.conf, options=options)
-        self._read_settings()
+        self._read_settings()  # again, because a receiver may have changed them
         try:
             app.amqp.queues.select(queues)
             app.amqp.queues.deselect(_settings.as_names(options.get("exclude_queues")))
@@ -118,6 +132,7 @@ class CeleryWorker(Worker):
         for module in _settings.as_names(options.get("include")):
             app.loader.import_task_module(module)
         signals.worker_init.send(self)
+        # setup() returns a true value if the application has a receiver of setup_logging.
         self._has_custom_logging = bool(
             app.log.setup(
                 options.get("loglevel") or app.conf.get("jobqueue_log_level", "WARNING"),
@@ -129,13 +144,15 @@ class CeleryWorker(Worker):
         signals.celeryd_after_setup.send(self.hostname, instance=self, conf=app.conf)
         if options.get("task_events"):
             app.conf.worker_send_task_events = True
-        app._has_warned_of_events = _settings.asks_for_events(app.conf)  # _start_node() does
+        # _start_node() warns that events are not sent, so the transport need not repeat that.
+        app._has_warned_of_events = _settings.asks_for_events(app.conf)
 
     def _served_queues(self) -> list[str]:
         return [queue.name for queue in self.app.amqp.queues.consume_from.values()]
 
     def _register_tasks(self) -> None:
-        if self._has_tasks:
+        """Registers the tasks and schedules once. Raises ValueError for unsupported features."""
+        if self._has_registered_tasks:
             return
         errors = list(_settings.find_errors(self.app, self.pool_cls, self._runs_beat))
         errors += find_step_errors(self.app)
@@ -146,17 +163,20 @@ class CeleryWorker(Worker):
         for name, task in sorted(self.app.tasks.items()):
             handler = TaskHandler(self, task)
             timeout = float(task.time_limit) if task.time_limit else None
+            # Celery does not deliver a task again after a timeout if it has acknowledged it.
             is_final = task.acks_on_failure_or_timeout or not task.acks_late
             self.handle(
                 name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
             )
+
+        # The task modules may also contain functions with @jobqueue.task.
         names = {handler.name for handler in self._handlers}
         modules = filter(None, map(sys.modules.get, sorted(self.app.loader.task_modules)))
         self.register(*(task for task in find_tasks(modules) if task.name not in names))
-        self._has_tasks = True
+        self._has_registered_tasks = True
 
     def _register_schedules(self) -> list[str]:
-        """Returns an error for each entry that workers cannot run."""
+        """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
         errors, scheduler = [], Scheduler(self.app)
         for key, entry in sorted(scheduler.schedule.items()):
             try:
@@ -167,16 +187,25 @@ class CeleryWorker(Worker):
         return errors
 
     def _store_settings(self, queues: list[str], is_retry: bool = False) -> None:
-        """Stores the rate limits, and tries again on a timer while the store is unavailable."""
+        """Saves the rate limits in the store, and notes there whether a result backend exists.
+
+        While the store is unavailable, a timer repeats this call. A repetition uses the store only
+        once the worker is ready, so that the main process does not block on it.
+        """
         if not is_retry or self.ready():
             with suppress(StoreError):
                 self._store_rate_limits(queues)
                 note_result_backend(self.app)
-                return self._remove_former_rate_limits(queues)
+                self._remove_former_rate_limits(queues)
+                return
         self.timer.call_after(0.1, self._store_settings, (queues, True))
 
     def _store_rate_limits(self, queues: list[str]) -> None:
-        """Celery spaces the starts evenly, so a limit allows at most a tenth of a second's."""
+        """Saves each task's rate_limit as a limit of `rate` starts in `per` seconds.
+
+        Celery spaces the starts evenly. To avoid bursts, `rate` covers only a tenth of a second,
+        rounded up: "100/s" becomes 10 in 0.1 seconds, and "6/m" becomes 1 in 10 seconds.
+        """
         for name, task in self.app.tasks.items():
             if per_second := _settings.starts_per_second(task):
                 rate = math.ceil(per_second / 10)
@@ -196,8 +225,8 @@ class CeleryWorker(Worker):
         if info.name not in self.app.tasks:  # Celery logs the end of its tasks
             super()._log_dead_job(info, cause)
 
-    def _read_hostname(self) -> None:
-        """The command line's --name is known only once the worker has started."""
+    def _update_hostname(self) -> None:
+        """Applies the command line's --name, which is known only once the worker has started."""
         self.hostname = _settings.node_name(self._core.name(), socket.gethostname())
 
     def _start_node(self, node: Node) -> None:
@@ -209,28 +238,31 @@ class CeleryWorker(Worker):
             self.timer.call_repeatedly(CHECK_SECONDS, check.run)
         try:
             node.start()
-        except BaseException as error:  # run() raises it
+        except BaseException as error:  # _run_worker() raises it once the worker has stopped
             self._start_error = error
             self.stop()
 
     def _on_master_timer(self) -> float:
+        """Drives the Node from the master's loop. Returns the seconds until the next call."""
         assert self._node
         if not self._node.has_started:
-            self._read_hostname()
+            self._update_hostname()
             self._start_node(self._node)
-        else:
+        else:  # not in the first call, when a connection would keep children from being forked
             self._node.answer_pings()
         return self._node.run_timers()
 
     def _on_child_started(self, event: Event) -> None:
+        """Prepares a process that runs tasks: a child, or a main process that has no children."""
         app = self.app
-        self._read_hostname()
+        self._update_hostname()
         self._inherited_handlers = {n: signal.getsignal(n) for n in signal.valid_signals()}
         if self._is_child:
             multiprocessing.current_process().name = f"ForkPoolWorker-{os.getpid()}"  # for the log
             app.on_after_fork.send(app)
-        is_debugged = not self._is_child and self.pool_cls != "solo"  # processes=0
-        if self._node and not is_debugged:
+        # --processes=0 is meant for debuggers, which need the real standard output.
+        may_use_debugger = not self._is_child and self.pool_cls != "solo"
+        if self._node and not may_use_debugger:
             if app.conf.worker_redirect_stdouts and not self._has_custom_logging:
                 app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
         app.loader.init_worker_process()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The Celery application whose broker is a jobqueue store."""
+"""The Celery application that publishes to a store (jobqueue's database) instead of a broker."""
 from __future__ import annotations
 
 import os
@@ -56,7 +56,7 @@ class CeleryMixin(_Base):
     def queue(self) -> Queue:
         """The Queue that holds the tasks. Raises ImproperlyConfigured if no store is configured."""
         queue = open_store(self)
-        queue._set_eraser(FRAMEWORK, Eraser(self))
+        queue._set_eraser(FRAMEWORK, Eraser(self))  # lets forget() erase Celery's results too
         return queue
 
     def create_worker(self) -> BaseWorker:
@@ -83,19 +83,24 @@ class CeleryMixin(_Base):
 
     def send_task(self, name: str, *args: Any, **options: Any) -> Any:
         """Celery's send_task(), through which every task is published."""
+        # The transport gets only the serialized message, so context variables give it these flags
+        # and the Call, whose arguments _call.py fills in. A task whose id was known beforehand may
+        # already be revoked.
         flags = {
             "id_was_known": bool(options.get("task_id")),
             "rate_limited": bool(starts_per_second(options.get("task_type"))),
         }
         hide_if_requested(options)
         task = options.get("task_type")
+        # Reading self.tasks finalizes the application, which raises without autofinalize.
         if task is None and (self.finalized or self.autofinalize):
             task = self.tasks.get(name)
-        token, call_token = push_flags.set(flags), current_call.set(Call(task, (), {}))
+        flags_token = push_flags.set(flags)
+        call_token = current_call.set(Call(task, (), {}))
         try:
             return super().send_task(name, *args, **options)
         finally:
-            push_flags.reset(token)
+            push_flags.reset(flags_token)
             current_call.reset(call_token)
 
     def Worker(self, **options: Any) -> Any:

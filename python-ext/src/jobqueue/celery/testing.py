@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""A JobTester for Celery tasks. The pytest fixture `job_tester` uses it for a Celery application."""
+"""A JobTester for Celery tasks, which lets a test inspect and run the published tasks.
+
+The pytest fixture `job_tester` uses it for a Celery application.
+"""
 from __future__ import annotations
 
 import inspect
@@ -26,22 +29,27 @@ class JobTester(testing.JobTester):
         if self.worker.app.conf.task_always_eager:
             raise RuntimeError("a JobTester cannot see eager tasks; set task_always_eager to False")
 
-        def record(sender: Any, exception: BaseException, **details: Any) -> None:
+        # Celery catches a task's exception, so collect it here for run_pending() to raise.
+        def collect_error(sender: Any, exception: BaseException, **details: Any) -> None:
             if not sender.request.is_eager:
                 self._errors.append(exception)
 
-        signals.task_failure.connect(record)
-        self._at_exit.callback(signals.task_failure.disconnect, record)
+        signals.task_failure.connect(collect_error)
+        self._at_exit.callback(signals.task_failure.disconnect, collect_error)
         return super().__enter__()
 
     def _is_expected(self, attempt: Attempt) -> bool:
         """As in Celery's eager mode, a task that calls retry() does not fail the test."""
         is_task = attempt.job.name in self.worker.app.tasks
+        # retry() makes the handler itself end the attempt as failed, with another to follow.
         is_retry = is_task and attempt.explicit_outcome and attempt.outcome == OUTCOME_FAILED
         return is_retry or super()._is_expected(attempt)
 
     def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:
-        """Also selects Celery tasks, by parameter name however the arguments were passed."""
+        """Returns the pushed jobs of a task that have these arguments: pushed(charge, invoice=7).
+
+        An argument matches by its parameter's name, even if it was passed by position.
+        """
         declared = self.worker.app.tasks.get(task.name if isinstance(task, Task) else str(task))
         if declared is None:
             return super().pushed(task, **arguments)

@@ -16,7 +16,9 @@ try:
     from ._lookup import default_queue
     from ._task_options import task
     from .backend import Backend, message
-except ImproperlyConfigured as error:  # a Celery project needs only the command and the dashboard
+except ImproperlyConfigured as error:
+    # There is no usable task API. A Celery project needs only the command and the dashboard, so the
+    # error is put off until one of these names is used.
     _reason = str(error)
 
     def __getattr__(name: str) -> object:

@@ -11,8 +11,8 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured
 from django.utils.version import get_version_tuple
 
-# A project can have both. The backend's class determines that of a task, so both decorators then
-# create tasks of django.tasks.
+# The installed implementations. If a project has both, `tasks` is django.tasks. The @task of either
+# package then creates tasks of django.tasks, because it takes their class from the backend.
 packages: list[Any] = [import_module(n) for n in ("django.tasks", "django_tasks") if find_spec(n)]
 if not packages:
     raise ImproperlyConfigured(
@@ -20,7 +20,9 @@ if not packages:
     )
 tasks = packages[0]
 _is_backport = tasks.__name__ == "django_tasks"
-_minimum = "0.9" if _is_backport else "0.10"  # 0.9 cannot create a task of django.tasks
+# Check the version of django-tasks. Next to django.tasks it must be 0.10, because 0.9 cannot create
+# tasks of that package. django.tasks alone has no __version__, and passes.
+_minimum = "0.9" if _is_backport else "0.10"
 _version = getattr(packages[-1], "__version__", _minimum)
 if get_version_tuple(_version) < get_version_tuple(_minimum):
     raise ImproperlyConfigured(
@@ -28,7 +30,8 @@ if get_version_tuple(_version) < get_version_tuple(_minimum):
         f"Django, but {_version} is installed; upgrade it"
     )
 
-# Importing `checks` registers them, so django_tasks need not be in INSTALLED_APPS.
+# Other modules use these submodules as attributes of the package. Importing `checks` also registers
+# the system checks, so django_tasks need not be in INSTALLED_APPS.
 for _package in packages:
     for _module in "backends.dummy", "backends.immediate", "checks", "exceptions", "signals":
         import_module(f"{_package.__name__}.{_module}")
@@ -36,7 +39,7 @@ BaseTaskBackend: Any = tasks.backends.base.BaseTaskBackend
 normalize_json = (
     tasks.utils if _is_backport else import_module("django.utils.json")
 ).normalize_json
-# django-tasks has used Django's name since 0.12.
+# Before 0.12, django-tasks called this status SUCCEEDED.
 SUCCESSFUL = getattr(tasks.TaskResultStatus, "SUCCEEDED", None) or tasks.TaskResultStatus.SUCCESSFUL
 
 

@@ -17,6 +17,7 @@ class TaskContext(tasks.TaskContext):
     job: Job
 
 
-# Django's immediate backend creates the context itself, and has no setting for its class.
+# Django's immediate backend always creates Django's own TaskContext. This property makes
+# context.job work there too, with an imitation of a Job.
 for _package in packages:
     _package.TaskContext.job = property(job_of)

@@ -33,7 +33,8 @@ def declare(task: Any) -> None:
 def discover(imports: Iterable[str]) -> list[Task[..., Any]]:
     """Imports each application's `tasks` module and the modules named in `imports`.
 
-    Declares the Django tasks in them and in their loaded submodules, and returns the native ones.
+    Adds the Django tasks in them and in their loaded submodules to `declared`. Returns the other
+    kind of tasks found there, those of @jobqueue.task.
     """
     autodiscover_modules("tasks")
     roots = [f"{app.name}.tasks." for app in apps.get_app_configs()]

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""Converts an entry of Django's DATABASES setting to a DSN, the connection string of a Queue."""
+"""Converts an entry of Django's DATABASES setting to a DSN, the connection string of a Queue.
+
+The database of an alias can change at run time in two ways. A test runner switches to a test
+database, and the store (the database that holds the jobs) follows it. A multi-tenant application
+switches to a tenant's database, and the store stays where the workers read it.
+"""
 from __future__ import annotations
 
 import os
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
 from django.core.exceptions import ImproperlyConfigured
@@ -47,8 +52,18 @@ _MYSQL_SESSION_OPTIONS = {
     "write_timeout",
 }
 
+
+class _Location(NamedTuple):
+    """The settings that identify a database."""
+
+    name: Any = ""
+    host: Any = ""
+    port: Any = ""
+    service: Any = None
+
+
 # By alias: the database that the settings named at start-up, and the DSN of the store.
-_configured: dict[str, tuple[Any, ...]] = {}
+_startup_locations: dict[str, _Location] = {}
 _store_dsns: dict[str, str] = {}
 
 
@@ -57,28 +72,38 @@ def store_dsn_of(connection: Any) -> str:
 
     That is the database which the alias named at the first call, or its test database.
     """
-    alias, now = connection.alias, _location(connection.settings_dict)
-    first = _configured.setdefault(alias, now)
-    if now == first or alias not in _store_dsns or _is_test_database(connection, first[0]):
+    alias, current = connection.alias, _location(connection.settings_dict)
+    startup = _startup_locations.setdefault(alias, current)
+    if (
+        current == startup
+        or alias not in _store_dsns
+        or _is_test_database(connection, startup.name)
+    ):
         _store_dsns[alias] = dsn_of(connection)  # the password may have changed
     return _store_dsns[alias]
 
 
-def _location(settings: dict[str, Any]) -> tuple[Any, ...]:
-    return settings["NAME"], settings["HOST"], settings["PORT"], settings["OPTIONS"].get("service")
+def _location(settings: dict[str, Any]) -> _Location:
+    service = settings["OPTIONS"].get("service")
+    return _Location(settings["NAME"], settings["HOST"], settings["PORT"], service)
 
 
 def tenant_of(connection: Any) -> str:
-    """Identifies the database that the application has repointed the connection to, or is empty."""
+    """Returns "HOST/NAME" if the connection is switched to a tenant's database, or else ""."""
     settings = connection.settings_dict
-    name, host = _configured.get(connection.alias, ("", ""))[:2]
-    if (settings["NAME"], settings["HOST"]) == (name, host) or _is_test_database(connection, name):
+    startup = _startup_locations.get(connection.alias, _Location())
+    is_unchanged = (settings["NAME"], settings["HOST"]) == (startup.name, startup.host)
+    if is_unchanged or _is_test_database(connection, startup.name):
         return ""
     return f"{settings['HOST']}/{settings['NAME']}"
 
 
 def _is_test_database(connection: Any, real_name: Any) -> bool:
-    """Parallel test runs add a suffix to the name, before any file extension."""
+    """Whether the connection points to the test database for `real_name`.
+
+    Only the start of the name is compared, because parallel test runs add a suffix to it, before
+    any file extension.
+    """
     name, test_name = connection.settings_dict["NAME"], connection.settings_dict["TEST"]["NAME"]
     if connection.vendor != "sqlite":
         return str(name).startswith(test_name or f"test_{real_name}")
@@ -114,6 +139,8 @@ def is_database_of(queue: Queue, connection: Any) -> bool:
     """Whether the queue's store is in the database of a Django connection."""
     settings = connection.settings_dict
     if connection.vendor == "mysql":
+        # dsn_of() rejects some MySQL options, but only the address matters here. An empty HOST or
+        # the path of a socket means the local server.
         host = settings["HOST"] if settings["HOST"][:1] not in ("", "/") else "localhost"
         name = quote(settings["NAME"], safe="")
         return queue._uses_database(f"mysql://{host}:{settings['PORT'] or 3306}/{name}")
@@ -141,7 +168,7 @@ def _mysql_dsn(settings: dict[str, Any]) -> str:
     if host.startswith("/"):
         parameters["socket"] = host
         host = "localhost"
-    elif ":" in host:
+    elif ":" in host:  # an IPv6 address
         host = f"[{host}]"
     if host != "localhost" or settings["PORT"]:  # "localhost" alone selects the default socket
         host += f":{settings['PORT'] or 3306}"
@@ -154,7 +181,10 @@ def _mysql_dsn(settings: dict[str, Any]) -> str:
 
 
 def _mysql_parameters(options: dict[str, Any]) -> dict[str, Any]:
-    """Rejects an unknown option, because it could select another server or require TLS."""
+    """Converts the OPTIONS of a MySQL database to parameters of a DSN.
+
+    An unknown option is an error, because it could select another server or require TLS.
+    """
     parameters = {}
     for key, value in options.items():
         if value is None or key in _MYSQL_SESSION_OPTIONS:

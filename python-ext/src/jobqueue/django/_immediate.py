@@ -2,8 +2,9 @@
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
 """Provides `context.job` under Django's ImmediateBackend, which runs a task during enqueue().
 
-Projects use that backend in development and tests. It has no store, so ImmediateJob imitates the
-Job of a task that has durable steps (see jobqueue/steps.py):
+Projects use that backend in development and tests. In a worker, context.job offers durable steps:
+parts of a task whose results are stored, so that a retry skips them (see jobqueue/steps.py). This
+backend stores nothing, so ImmediateJob imitates them:
 
 - A step or a child job runs at once, and is not retried.
 - A sleep returns at once, and a wait for a signal times out.
@@ -36,6 +37,7 @@ _running: dict[str, ImmediateJob] = {}  # by the id of the task's result
 
 
 def job_of(context: Any) -> ImmediateJob:
+    """Implements context.job: returns the task's ImmediateJob, which it creates on first use."""
     result = context.task_result
     if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
         raise AttributeError(f'the task backend "{result.backend}" does not provide context.job')
@@ -43,13 +45,19 @@ def job_of(context: Any) -> ImmediateJob:
 
 
 def _finish_task(task_result: Any, **kwargs: Any) -> None:
-    """Receives task_finished, which tells only the class of the task's exception."""
+    """Discards a finished task's job, after running its undos if a failed step ended the task.
+
+    The signal task_finished gives only the class of the exception. An ExceptionGroup is therefore
+    assumed to contain a step's error if any step has failed.
+    """
     job = _running.get(task_result.id)
     if job is None:
         return
-    path = task_result.errors[-1].exception_class_path if task_result.errors else None
+    error_class = task_result.errors[-1].exception_class_path if task_result.errors else None
     try:
-        if path in _STEP_ERRORS or (path == "builtins.ExceptionGroup" and job._has_failed_step):
+        if error_class in _STEP_ERRORS or (
+            error_class == "builtins.ExceptionGroup" and job._has_failed_step
+        ):
             job._run_undos()
     except UndoFailed as error:
         log_exception(f'the task "{task_result.task.module_path}"', error)
@@ -66,15 +74,20 @@ for _package in packages:
 
 
 def _done_with(value: Any) -> _Outcome:
-    """Converts the value as storing it would, so that the task sees what it does in a worker."""
+    """Returns the outcome of a successful step.
+
+    The value is encoded and decoded, so that the task gets the same types as in a worker.
+    """
     return _Outcome("done", value=decode(encode(value)))
 
 
 class ImmediateJob(StepMethods):
     """Has the id and the step methods of a Job.
 
-    StepMethods calls the methods from _step_begin() to _commit(), and _call(). A real Job has them
-    in C, where they read and write the store. A handle is the number of a step that has begun.
+    StepMethods builds the public methods on _step_*(), _sleep(), _wait_for(), _commit() and
+    _call(), which a real Job implements in C. They describe a step with an _Outcome, whose state is
+    "running" (call its function), "undo" (call its undo), "done", "failed" or "timed_out". A handle
+    is the number of a step that has begun. `undoable` is the Step if it has an undo.
     """
 
     attempt = 1
@@ -82,9 +95,11 @@ class ImmediateJob(StepMethods):
 
     def __init__(self, id: str, alias: str) -> None:
         self.id, self._alias, self._run = id, alias, _Run()
-        self._run.in_thread = lambda call: sync_to_async(call)()  # the thread of the transaction
+        # Blocking calls of an async task must use the thread that has Django's transaction.
+        self._run.in_thread = lambda call: sync_to_async(call)()
         self._handles = itertools.count()
-        self._undos: dict[int, tuple[Step[Any], _Outcome]] = {}  # the pending ones, by handle
+        # By handle: each step that may still be undone, and the outcome with which its undo runs.
+        self._undos: dict[int, tuple[Step[Any], _Outcome]] = {}
         self._has_failed_step = self._is_undoing = False
 
     def __getattr__(self, name: str) -> Any:
@@ -99,13 +114,13 @@ class ImmediateJob(StepMethods):
             self._undos[begun.handle] = undoable, begun._replace(state="undo")
         return begun
 
-    def _keep_result(self, handle: int, result: Any) -> None:
+    def _save_result_for_undo(self, handle: int, result: Any) -> None:
         if handle in self._undos:
             step, undo = self._undos[handle]
             self._undos[handle] = step, undo._replace(has_result=True, result=result)
 
     def _step_done(self, handle: int, value: Any) -> _Outcome:
-        self._keep_result(handle, _done_with(value).value)
+        self._save_result_for_undo(handle, _done_with(value).value)
         return _done_with(value)
 
     def _step_checkpoint(self, handle: int, value: Any) -> _Outcome:
@@ -118,6 +133,7 @@ class ImmediateJob(StepMethods):
         self._has_failed_step = True
         if handle in self._undos:  # whether or not the task catches the failure
             self._run_undo(*self._undos.pop(handle))
+        # The outcome's value is the error code. Its class, message, location and trace follow.
         return _Outcome("failed", handle, True, code, *(text.decode() for text in texts))
 
     def _sleep(self, name: str, seconds: Any) -> _Outcome:
@@ -125,9 +141,10 @@ class ImmediateJob(StepMethods):
 
     def _wait_for(self, names: Any, timeout: Any) -> Any:
         self._has_failed_step = True
-        return _Outcome("timed_out"), 0
+        return _Outcome("timed_out"), 0  # the index of the signal in `names`, unused here
 
     def _commit(self) -> _Outcome:
+        """Makes the steps so far final, so that a later failure does not undo them."""
         self._undos.clear()
         return _Outcome("done")
 
@@ -153,7 +170,7 @@ class ImmediateJob(StepMethods):
     def is_suspended(self) -> bool:
         return False
 
-    is_cancelled = is_stopping = is_suspended
+    is_cancelled = is_stopping = is_suspended  # always False
 
     def progress(self, percent: float = 0, note: str | None = None) -> None:
         """Does nothing, because there is no worker to report to."""
@@ -161,7 +178,7 @@ class ImmediateJob(StepMethods):
     def log(self, message: str) -> None:
         """Does nothing, because no attempt is stored."""
 
-    raise_if_interrupted = extend = keep_alive = progress
+    raise_if_interrupted = extend = keep_alive = progress  # these do nothing either
 
     def _call(
         self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
@@ -171,7 +188,9 @@ class ImmediateJob(StepMethods):
         states = {child.state for child in children}
         self._has_failed_step |= "failed" in states
         if "done" in states:
-            self._keep_result(self._step_begin(name, options, undoable).handle, children)
+            # The call counts as one step, which needs its undo if any child has succeeded.
+            begun = self._step_begin(name, options, undoable)
+            self._save_result_for_undo(begun.handle, children)
         failures = (child for child in children if child.state == "failed")
         return next(failures, _Outcome("done")), children
 
@@ -185,6 +204,7 @@ class ImmediateJob(StepMethods):
             return _Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
 
     def _run_task(self, message: Any) -> Any:
+        """Runs a task as this job and returns its result. An uncaught StepError runs the undos."""
         _running[self.id] = self
         try:
             return self._call_task(message)
@@ -196,6 +216,7 @@ class ImmediateJob(StepMethods):
             del _running[self.id]
 
     def _call_task(self: Any, message: Any) -> Any:
+        """Calls the task of (name, payload, ...): a @jobqueue.task, or else a Django task."""
         name, payload = message[:2]
         payload = decode(encode(payload)) or {}
         if isinstance(message, TaskMessage):
@@ -205,6 +226,7 @@ class ImmediateJob(StepMethods):
         task = import_string(name).using(backend=self._alias)
         args, kwargs = payload.get("args", []), payload.get("kwargs", {})
         if task.takes_context:
+            # Django takes context.attempt from the length of worker_ids.
             result = update(new_result(task, self.id, args, kwargs, self._alias), worker_ids=[""])
             args = [tasks.TaskContext(task_result=result), *args]
         return normalize_json(task.call(*args, **kwargs))

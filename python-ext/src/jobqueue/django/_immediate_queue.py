@@ -29,7 +29,7 @@ from ._immediate import IMMEDIATE_BACKENDS, ImmediateJob
 from ._transactions import DjangoThreadQueue
 
 _DUMMY_BACKENDS = tuple(package.backends.dummy.DummyBackend for package in packages)
-_LEASE_SECONDS = 86400
+_LEASE_SECONDS = 86400  # how long a job stays reserved; no worker is there to extend that
 
 # Django creates a backend for each thread, and again when the TASKS setting changes.
 _queues: WeakKeyDictionary[Any, Queue] = WeakKeyDictionary()
@@ -48,6 +48,8 @@ def queue_of(backend: Any) -> Queue | None:
 class _ImmediateQueue(DjangoThreadQueue):
     """Runs each job during its push. As with a Django task, a failure is logged and stored."""
 
+    # These three methods store one job, the jobs of push_many(), and a batch, chain or graph.
+
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
         return self._run_ready(super().push(name, payload, **_without_delay(options)))
 
@@ -64,7 +66,8 @@ class _ImmediateQueue(DjangoThreadQueue):
                 context = copy_context()
                 return thread.submit(lambda: context.run(self._run_ready, result)).result()
 
-        # A reservation that finds nothing may make the next job of a chain or batch ready.
+        # Try twice before giving up. reserve() also advances chains and batches, so a call that
+        # returns None may have made their next job ready.
         while job := self._reserve_any() or self._reserve_any():
             self._run(job)
         return result
@@ -73,6 +76,7 @@ class _ImmediateQueue(DjangoThreadQueue):
         return self.reserve(self.queues(), _LEASE_SECONDS)
 
     def _run(self, job: Job) -> None:
+        """Runs the job's task once, stores the outcome, and calls its `failed` hook if needed."""
         message: Any = job.name, job.payload
         if task := defined.get((job.name, job.version)):
             message = TaskMessage(message)
@@ -91,11 +95,14 @@ class _ImmediateQueue(DjangoThreadQueue):
         hook = task.options.get("failed") if task else None
         info = self.find(job.id)
         if hook and info and info.state is State.DEAD:
-            _call(hook, info, recorded_error(info))
+            _call_and_await(hook, info, recorded_error(info))
 
 
 class _ReservedJob(ImmediateJob):
-    """The Job that the task gets. It forwards to the stored job, but cannot be run again."""
+    """The Job that the task gets: an ImmediateJob with the attributes of the stored job.
+
+    The methods that would requeue or complete the job are not available.
+    """
 
     def __init__(self, job: Job) -> None:
         super().__init__(job.id, "default")
@@ -105,10 +112,11 @@ class _ReservedJob(ImmediateJob):
 
     def __getattr__(self, name: str) -> Any:
         if name in ("release", "throttle", "retry", "done"):
-            return super().__getattr__(name)
+            return super().__getattr__(name)  # raises AttributeError with an explanation
         return getattr(self._job, name)
 
     def fail(self, reason: str | BaseException, *, undo: bool = True) -> None:
+        """Fails the job once the task returns. With `undo`, its job.step() calls are reversed."""
         self.failure = reason
         if undo:
             self.defer(self._run_undos)
@@ -119,11 +127,11 @@ class _ReservedJob(ImmediateJob):
         """Does nothing, because the job is not retried anyway."""
 
     def defer(self, cleanup: Callable[[], Any], /) -> Callable[[], Any]:
-        self.cleanups.callback(_call, cleanup)
+        self.cleanups.callback(_call_and_await, cleanup)
         return cleanup
 
 
-def _call(function: Callable[..., Any], *args: Any) -> None:
+def _call_and_await(function: Callable[..., Any], *args: Any) -> None:
     if is_awaitable(value := function(*args)):
         async_to_sync(await_result)(value)
 

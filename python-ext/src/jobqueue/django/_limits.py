@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Makes the limits in the store match the backend's LIMITS option, when a worker starts.
+"""Makes the stored rate and concurrency limits match the LIMITS option, when a worker starts.
 
 A configured limit is stored with a note that says so. The note tells it from the limits that
 operators or application code have set, which are never removed here.

@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Finds the project's task backends and Celery application. It also works without a task API."""
+"""Finds the project's task backends and Celery application.
+
+Imports that need django.tasks or its backport are inside the functions, because a project that uses
+only Celery may have neither.
+"""
 from __future__ import annotations
 
 import sys
@@ -13,7 +17,7 @@ from ..queue import Queue
 
 
 def default_queue() -> Queue:
-    """Returns the Queue of the default task backend, which the delay() of a native task uses.
+    """Returns the Queue of the default task backend, which the delay() of a @jobqueue.task uses.
 
     It is in memory under Django's immediate and dummy backends. Another library's backend raises
     RuntimeError. Do not keep the result, because tests switch databases and backends.
@@ -37,6 +41,7 @@ def own_backends() -> dict[str, Any]:
         from ._api import tasks
         from .backend import Backend
     except ImproperlyConfigured:
+        # The missing package is an error only if the project has configured jobqueue's backend.
         if "jobqueue.django" in str(getattr(settings, "TASKS", "")):
             raise
         return {}
@@ -55,8 +60,9 @@ def find_backend(alias: str | None = None) -> Any:
     for name in [alias] if alias else ["default", "celery"]:
         if name in found:
             return found[name]
+    available = ", ".join(found) or "none"
     raise ImproperlyConfigured(
-        f'jobqueue has no backend "{alias or "default"}" (available: {", ".join(found) or "none"}); '
+        f'jobqueue has no backend "{alias or "default"}" (available: {available}); '
         'use "jobqueue.django.Backend" in the TASKS setting, or import a jobqueue.celery.Celery '
         "application in the project's __init__.py"
     )

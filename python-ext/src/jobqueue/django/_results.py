@@ -2,9 +2,13 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """Converts between Django's tasks and results and jobqueue's jobs.
 
-A job's name is the task's module_path. Its payload is a map with the optional keys args, kwargs,
-priority (Django's, from -100 to 100) and run_after. They follow "$arguments", a copy of the
-arguments that operators see and select by, and "$edits", their changes to these.
+A job's name is the task's module_path. Its payload is a map whose keys are all optional:
+
+    args, kwargs  the arguments of the call
+    priority      Django's priority, from -100 to 100
+    run_after     the earliest time to run
+    $arguments    a copy of the arguments by name, which operators see and search
+    $edits        the arguments that an operator has changed, which override args and kwargs
 """
 from __future__ import annotations
 
@@ -26,8 +30,9 @@ from ._api import SUCCESSFUL, tasks
 # priority that becomes 1, 2, ... 9. Values near zero are the most common, so their ranges are the
 # narrowest.
 _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
-ENQUEUED_MS = "django.enqueued_ms"  # a key of the job's context
-_KEYS = {"$arguments", "$edits", "args", "kwargs", "priority", "run_after"}
+# The key under which enqueue() saves its time in the job's context, a map of metadata.
+ENQUEUED_MS = "django.enqueued_ms"
+_PAYLOAD_KEYS = {"$arguments", "$edits", "args", "kwargs", "priority", "run_after"}
 _STATUSES = {
     State.READY: "READY",
     State.DELAYED: "READY",
@@ -38,7 +43,7 @@ _STATUSES = {
 }
 
 
-def _names_of(task: Any) -> tuple[str, ...]:
+def _parameter_names(task: Any) -> tuple[str, ...]:
     return positional_names(task.func, 1 if task.takes_context else 0)
 
 
@@ -47,7 +52,7 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     task = result.task
     run_after = task.run_after and task.run_after.astimezone(UTC)  # naive without USE_TZ
     payload = {
-        "$arguments": named_arguments(_names_of(task), result.args, result.kwargs),
+        "$arguments": named_arguments(_parameter_names(task), result.args, result.kwargs),
         "$edits": {},
         "args": result.args,
         "kwargs": result.kwargs,
@@ -91,22 +96,23 @@ def update(frozen: Any, **fields: Any) -> Any:
 
 def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     """Returns the READY TaskResult of a Job or JobInfo. Raises PayloadError for a bad payload."""
-    match {"args": [], "kwargs": {}, **payload} if isinstance(payload, dict) else payload:
+    with_defaults = {"args": [], "kwargs": {}, **payload} if isinstance(payload, dict) else payload
+    match with_defaults:
         case {"args": list(args), "kwargs": dict(kwargs)}:
             pass
         case None:
             args, kwargs, payload = [], {}, {}
         case _:
             raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
-    # Ignoring such a key would run the task with its default arguments.
-    if unknown := payload.keys() - _KEYS:
+    # Ignoring an unknown key would run the task with its default arguments.
+    if unknown := payload.keys() - _PAYLOAD_KEYS:
         raise _mismatch(
             f'the payload of a Django task has the unknown key "{min(map(str, unknown))}"; '
             'put arguments into "args" or "kwargs"'
         )
     if edits := payload.get("$edits"):
         try:
-            args, kwargs = apply_edits(_names_of(task), args, kwargs, edits)
+            args, kwargs = apply_edits(_parameter_names(task), args, kwargs, edits)
         except ValueError as error:
             raise _mismatch(str(error)) from None
     # using() would reject a job in a queue that has since been removed from the settings.
@@ -122,7 +128,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
 
-    # Prefer the time that enqueue() returned, unless the context may come from another job.
+    # Prefer the time that enqueue() returned to the database's own. A job in a flow (such as a
+    # batch or chain) or a rerun may have copied its context from another job, with that job's time.
     enqueued_ms = str(job.context.get(ENQUEUED_MS))
     is_inherited = job.flow_id or "$rerun_of" in job.context
     if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):
@@ -136,6 +143,7 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
         result = result_of_job(task, info, info.payload, alias)
     except PayloadError:  # the worker reports it, which makes it one of the result's errors
         result = result_of_job(task, info, None, alias)
+    # History entries without a worker are not attempts, but for example an operator's edits.
     attempts = [entry for entry in info.history if entry["worker"]]
     workers = [entry["worker"] for entry in attempts]
     if info.state is State.RESERVED:
@@ -156,17 +164,19 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
 
 
 def _is_failure(info: JobInfo, attempt: dict[str, Any]) -> bool:
+    """Whether an entry of the job's history belongs in TaskResult.errors."""
     if attempt["outcome"] not in ("done", "released", "stopped", "edited"):
         return True
-    # The entry that records a cancellation also counts.
+    # A cancellation counts too. It is the last entry, if that has the message of the last error.
     last_message = info.last_error["message"] if info.last_error else ""
     is_last = attempt is info.history[-1]
     return info.reason == "cancelled" and is_last and attempt["message"] == last_message
 
 
 def _errors(info: JobInfo) -> list[Any]:
-    """One TaskError per failed attempt. Only the last error's traceback is never shortened."""
+    """Returns a TaskError for each failed attempt, and at least one if the job failed for good."""
     failures = [attempt for attempt in info.history if _is_failure(info, attempt)]
+    # The history may have shortened tracebacks, whereas last_error has the whole one.
     if failures and info.last_error and info.last_error["trace"]:
         failures[-1] = {**failures[-1], **info.last_error}
     texts = [(e["class"], _traceback(e)) for e in failures]

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Validates a backend's entry in the TASKS setting. The library validates the options inside it."""
+"""Validates the keys and types of a backend's entry in the TASKS setting.
+
+The contents of options such as WORKER and LIMITS are validated where they are used.
+"""
 from __future__ import annotations
 
 import os
@@ -14,6 +17,7 @@ from django.core.exceptions import ImproperlyConfigured
 
 from .._passwords import hide_in_settings
 
+# Each pair has the classes that a value may have, and their description for an error message.
 _STRING = (str, "a string")
 _STRINGS = ((list, tuple, set, frozenset), "a list of strings")
 _DICT = (dict, "a dict")
@@ -43,7 +47,7 @@ def setting(*keys: Any) -> Iterator[None]:
 
 def checked_entry(alias: str, entry: dict[str, Any]) -> dict[str, Any]:
     """Returns the entry without options that are None. Raises ImproperlyConfigured."""
-    hide_in_settings(entry)
+    hide_in_settings(entry)  # keeps passwords out of error reports
     with setting("TASKS", alias):
         entry = _checked(entry, _ENTRY)
         options = _checked(entry.get("OPTIONS", {}), _OPTIONS)
@@ -65,14 +69,20 @@ def _checked(values: dict[str, Any], allowed: dict[str, Any]) -> dict[str, Any]:
         if not isinstance(value, classes) or (
             allowed[key] is _STRINGS and not all(isinstance(item, str) for item in value)
         ):
-            shown = type(value).__name__ if key in ("DSN", "OPTIONS") else repr(value)  # passwords
+            # These two values may contain a password.
+            shown = type(value).__name__ if key in ("DSN", "OPTIONS") else repr(value)
             raise TypeError(f"{key} must be {expected}, got {shown}")
     return {key: value for key, value in values.items() if value is not None}
 
 
 def _in_base_directory(dsn: str) -> str:
-    """The web server and the worker must open the same file, whatever their working directories."""
+    """Resolves a relative SQLite path against BASE_DIR. Returns any other DSN unchanged.
+
+    The web server and the worker must open the same file, whatever their working directories.
+    """
     base, path = getattr(settings, "BASE_DIR", None), dsn.removeprefix("sqlite:")
-    if base is None or path == dsn or path[:1] in "/:?":
+    # The excluded paths are empty, absolute, ":memory:" or only a query string.
+    is_relative_file = dsn.startswith("sqlite:") and path[:1] not in ("", "/", ":", "?")
+    if base is None or not is_relative_file:
         return dsn
     return f"sqlite:{quote(os.path.abspath(base))}/{path}"

@@ -47,6 +47,7 @@ def must_wait_for_commit(database: str) -> bool:
 
 
 def _in_transaction(connection: Any) -> bool:
+    """Whether the connection is inside atomic() or has autocommit off."""
     if connection.in_atomic_block:
         return True
     # get_autocommit() would connect, which Django forbids in async code.
@@ -55,6 +56,8 @@ def _in_transaction(connection: Any) -> bool:
 
 
 def _in_django_thread(name: str) -> Any:
+    """Returns an async version of the Queue's method `name`."""
+
     async def method(self: Queue, /, *args: Any, **options: Any) -> Any:
         return await sync_to_async(getattr(self, name))(*args, **options)
 
@@ -81,10 +84,13 @@ class TransactionAwareQueue(DjangoThreadQueue):
         super().__init__(dsn)
         self._database = database
         self._joins_transaction = joins_transaction
-        self._join_with(self._joined_queue)
+        self._join_with(self._joined_queue)  # Job.add_members() joins the transaction too
 
     def _joined_queue(self) -> _core.Queue | None:
-        """Returns a queue that writes through Django's connection, or None to use its own."""
+        """Returns a queue that writes through Django's connection.
+
+        None means that the write must use this Queue's own connection.
+        """
         if not self._joins_transaction:
             return None
         connection = connections[self._database]
@@ -97,6 +103,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return self._joined_queue() or super()
 
     def _must_wait(self) -> bool:
+        """Whether a write must be put off until Django's transaction has committed."""
         return not self._joins_transaction and must_wait_for_commit(self._database)
 
     def _on_commit(self, write: Callable[[], Any]) -> None:
@@ -104,10 +111,12 @@ class TransactionAwareQueue(DjangoThreadQueue):
         self._add_commit_callback(partial(copy_context().run, write))
 
     def _add_commit_callback(self, callback: Callable[[], Any]) -> None:
+        """A separate method, so that MemoryQueue can override it for tests."""
         transaction.on_commit(callback, using=self._database)
 
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
-        # Backend.enqueue() passes this callback among the options, because tracing wraps push().
+        # Backend.enqueue() needs to know when the job is really stored. It passes a callback among
+        # the options, because a separate method would bypass the tracing that wraps push().
         on_stored = options.pop("_stored", lambda id: None)
 
         def write() -> str:
@@ -118,7 +127,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         if not self._must_wait():
             return write()
         name, payload, options = _prepare_for_later(name, payload, options)
-        self._on_commit(write)
+        self._on_commit(write)  # write() sees the copies that were just assigned
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
@@ -145,6 +154,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return results
 
     def _create_flow(self, flow: _Flow) -> str:
+        """Stores a batch, chain or graph now or after the commit, and returns its id."""
         if not self._must_wait():
             joined, connection = self._joined_queue(), connections[self._database]
             # On a database server, a flow takes several statements, which must commit together.
@@ -152,6 +162,8 @@ class TransactionAwareQueue(DjangoThreadQueue):
             with transaction.atomic(self._database) if needs_atomic else nullcontext():
                 return _store_flow(joined or self, flow)
 
+        # Copy the jobs now; list() consumes a lazy iterable. The dry run validates the flow and
+        # chooses its id without storing it.
         flow = flow.map_jobs(_copy_of)
         flow = flow._replace(members=list(flow.members))
         id = _store_flow(self, flow, dry_run=True)
@@ -159,11 +171,13 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return id
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
-        # Outside a transaction, the Queue's own connection can report an unknown job.
+        """Sends a signal to a job. If that must wait for the commit, the result is always True."""
+        # Django's connection is used only inside a transaction, because only the Queue's own
+        # connection can report that the job does not exist.
         is_joined = self._joins_transaction and _in_transaction(connections[self._database])
         send = (self._writer() if is_joined else super())._signal
         if self._must_wait():
-            value = _core.decode(_core.encode(value))
+            value = _core.decode(_core.encode(value))  # validates and copies it
             self._on_commit(lambda: send(id, name, value, key))
             return True
         return bool(send(id, name, value, key))
@@ -172,6 +186,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
 def _store_flow(
     queue: _core.Queue, flow: _Flow, *, id: str | None = None, dry_run: bool = False
 ) -> str:
+    """Writes the flow at once with the C extension's method, and returns its id."""
     return _core.Queue._store_flow(queue, *flow, id, dry_run)
 
 

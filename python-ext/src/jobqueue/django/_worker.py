@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-untyped-calls
-"""The worker of a Django project: runs Django tasks and native tasks, and sends Django's signals.
+"""The worker of a Django project, which runs its tasks and sends Django's task signals.
 
-Around each job, every Worker checks the database connections of its main thread (see
+It runs both Django tasks (@django.tasks.task) and native tasks (@jobqueue.task). The store is the
+database that holds the jobs, and a pool is a named set of processes with its own queues.
+
+After each job, the base class rolls back transactions that are left open in the main thread (see
 jobqueue/_transactions.py). Async tasks query the database in other threads, whose connections
 _with_own_connections() closes.
 """
@@ -56,7 +59,7 @@ class DjangoWorker(Worker):
     there are none, serves its QUEUES. Raises ImproperlyConfigured for an invalid setting.
     """
 
-    _limits_per_child = True
+    _limits_per_child = True  # --max-jobs and --max-time apply to each child process
 
     def __init__(self, backend: Backend, queue: Queue | None = None) -> None:
         with setting("DSN"):
@@ -64,21 +67,27 @@ class DjangoWorker(Worker):
         with setting("WORKER"):
             super().__init__(queue, **backend.options.get("WORKER", {}))
         native = discover(backend.options.get("IMPORTS", ()))
-        named = {task.queue_name for task in declared.values() if task.backend == backend.alias}
-        named |= {task._declared.fixed.get("queue", "default") for task in native}
-        # An empty QUEUES setting allows any name.
-        self._queues = backend.queue_order or sorted({"default", *named})
+        task_queues = {
+            task.queue_name for task in declared.values() if task.backend == backend.alias
+        }
+        task_queues |= {task._declared.fixed.get("queue", "default") for task in native}
+        # queue_order is the QUEUES setting. If it is empty, Django allows any queue name.
+        self._queues = backend.queue_order or sorted({"default", *task_queues})
         served = self._set_pools(backend.options.get("POOLS", {})) or set(self._queues)
-        self.unserved_queues = sorted({*backend.queue_order, *named} - served)
+        self.unserved_queues = sorted({*backend.queue_order, *task_queues} - served)
         self._limits = backend.options.get("LIMITS", ())
+        # Validate LIMITS by applying them to a throwaway store, if this build has one.
         if "memory" in drivers():
             with Queue("memory:") as scratch:
-                store_limits(scratch, self._limits)  # validates them
+                store_limits(scratch, self._limits)
         self._register_tasks(backend, native)
         self.on("queue.long_wait", partial(_report_long_wait, type(backend), backend.alias))
 
     def _set_pools(self, pools: dict[str, Any]) -> set[str]:
-        """Returns the queues that the pools serve. A pool without queues serves all of them."""
+        """Configures the pools, and returns the names of the queues that they serve.
+
+        A pool that names no queues serves all of the worker's.
+        """
         if not pools:
             return set()
         with setting("POOLS"):
@@ -97,16 +106,18 @@ class DjangoWorker(Worker):
                 if not isinstance(options, dict):
                     raise TypeError(f"expected a dict of options, got {options!r}")
         for task in native:
-            with _subject(task.name, overrides):
+            with _reporting_invalid_options(task.name, overrides):
                 self._register_native(task, {**task.options, **overrides.get(task.name, {})})
-        successes: dict[Job, Any] = {}
-        self.on("job.processed", partial(_report_success, type(backend), successes))
+
+        # When a task returns, its runner leaves the TaskResult here for _report_success().
+        pending_results: dict[Job, Any] = {}
+        self.on("job.processed", partial(_report_success, type(backend), pending_results))
         for name, django_task in declared.items():
-            runner = _TaskRunner(django_task, backend, self._core.id, successes)
+            runner = _TaskRunner(django_task, backend, self._core.id, pending_results)
             handler: Callable[..., Any] = runner.run
             if is_async(django_task.func):
                 handler = _with_own_connections(runner.arun)
-            with _subject(name, overrides):
+            with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
                 self.handle(name, handler, failed=runner.failed, **options.handler)
                 if options.schedule:
@@ -134,11 +145,15 @@ class DjangoWorker(Worker):
         return super()._run_worker(queues, overrides, output)
 
 
-def _subject(task: str, overrides: dict[str, Any]) -> AbstractContextManager[None]:
+def _reporting_invalid_options(
+    task: str, overrides: dict[str, Any]
+) -> AbstractContextManager[None]:
+    """Turns an invalid option into ImproperlyConfigured, naming TASK_OPTIONS or else the task."""
     return setting("TASK_OPTIONS", task) if task in overrides else setting(f'the task "{task}"')
 
 
 def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
+    """Sends the signal long_wait. On an event loop, returns an awaitable that does so."""
     details = {"queue_name": event.queue, "wait": event.data["wait"], "backend": alias}
     if is_loop_running():  # a receiver may use the ORM, which refuses to run on an event loop
         return sync_to_async(_send_long_wait)(sender, details)
@@ -151,7 +166,10 @@ def _send_long_wait(sender: type, details: dict[str, Any]) -> None:
 
 
 def _enable_health_checks() -> None:
-    """The worker does not poll through Django's connections, so a server may close them as idle."""
+    """Turns on CONN_HEALTH_CHECKS, so that Django replaces a connection that has been closed.
+
+    Django's connections are idle while the worker waits for jobs, and a server may drop them.
+    """
     for connection in connections.all():
         if connection.settings_dict["AUTOCOMMIT"]:  # otherwise the check would begin a transaction
             connection.settings_dict["CONN_HEALTH_CHECKS"] = True
@@ -176,7 +194,11 @@ def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
 
 
 def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Gives each call its own thread for the ORM, as Django gives one to each ASGI request."""
+    """Wraps an async function so that each call has its own database connections.
+
+    A call gets a thread for the ORM, as each ASGI request does. Its connections are closed
+    afterwards, and it raises UncommittedTransaction if it has left a transaction open.
+    """
 
     async def call(*args: Any, **kwargs: Any) -> Any:
         async with ThreadSensitiveContext():
@@ -192,8 +214,12 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _close_own_connections() -> str | None:
-    """Returns the name of a connection that was in an explicit transaction."""
-    if threading.current_thread() is threading.main_thread():  # those of a test
+    """Rolls back and closes this thread's connections.
+
+    Returns the name of one on which the task had begun a transaction and left it open, or None.
+    """
+    # This runs in the main thread only in a test, whose connections must stay open.
+    if threading.current_thread() is threading.main_thread():
         return None
     try:
         return end_django_transactions()
@@ -201,15 +227,20 @@ def _close_own_connections() -> str | None:
         connections.close_all()
 
 
-def _report_success(sender: type, successes: dict[Job, Any], event: Event) -> Any:
-    """Listens to job.processed, because a task that has returned can still fail."""
-    if event.job not in successes:
+def _report_success(sender: type, pending_results: dict[Job, Any], event: Event) -> Any:
+    """Sends task_finished for a successful task. On an event loop, returns an awaitable for that.
+
+    It waits for the event job.processed, because a task that has returned can still fail, for
+    example by leaving a transaction open.
+    """
+    if event.job not in pending_results:
         return None
-    send = partial(send_robust, "task_finished", sender, successes[event.job])
+    send = partial(send_robust, "task_finished", sender, pending_results[event.job])
     return _with_own_connections(sync_to_async(send))() if is_loop_running() else send()
 
 
-def _unless_logged_by_django(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
+def _drop_django_log_event(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
+    """A Sentry event processor that drops the event for Django's log entry about a failed task."""
     return None if event.get("logger") in ("django.tasks", "django_tasks") else event
 
 
@@ -220,9 +251,13 @@ class _TaskRunner:
     """
 
     def __init__(
-        self, task: Any, backend: Backend, worker_id: Callable[[], str], successes: dict[Job, Any]
+        self,
+        task: Any,
+        backend: Backend,
+        worker_id: Callable[[], str],
+        pending_results: dict[Job, Any],
     ) -> None:
-        self.successes = successes  # the TaskResults of the running jobs that have returned
+        self.pending_results = pending_results  # shared with _report_success()
         self.task = task
         self.alias = backend.alias
         self.sender = type(backend)
@@ -238,20 +273,24 @@ class _TaskRunner:
         return self._finish(job, result, await self.task.func(*args, **result.kwargs))
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
-        """Reports a dead job. Unlike an exception handler, this also sees crashes."""
+        """Sends task_finished for a job that has failed for good, even through a crash.
+
+        `error` is a RecordedError, which stands for the stored exception, or None if there is none.
+        """
         result = result_of_info(self.task, info, self.alias)
         error = RecordedError(info.reason) if error is None else error
         error.add_note(result.errors[-1].traceback if result.errors else "")
         with sentry_scope(info) as scope:
             if scope is not None:  # the worker has already reported this failure
-                scope.add_event_processor(_unless_logged_by_django)
+                scope.add_event_processor(_drop_django_log_event)
+            # Django's receiver logs sys.exc_info(), so the error must be the current exception.
             try:
                 raise error
-            except RecordedError:  # Django's receiver logs sys.exc_info()
+            except RecordedError:
                 send_robust("task_finished", self.sender, result)
 
     def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
-        """Returns the RUNNING TaskResult and the function's positional arguments."""
+        """Sends task_started. Returns the RUNNING TaskResult and the positional arguments."""
         now = timezone.now()
         result = update(
             result_of_job(self.task, job, payload, self.alias),
@@ -267,18 +306,21 @@ class _TaskRunner:
         return result, [*context, *result.args]
 
     def _finish(self, job: Job, result: Any, value: Any) -> Any:
-        """Returns the value to store as the job's result."""
+        """Prepares the successful TaskResult, and returns the value to store as the job's result.
+
+        A value that is not JSON fails the job instead.
+        """
         try:
             value = normalize_json(value)
         except (TypeError, ValueError) as error:
             # A retry would repeat the task's work and fail in the same way.
             job.fail(error, undo=False)
             return None
-        self.successes[job] = update(
+        self.pending_results[job] = update(
             result,
             status=SUCCESSFUL,
             finished_at=timezone.now(),
             _return_value=value,
         )
-        job.defer(lambda: self.successes.pop(job, None))
+        job.defer(lambda: self.pending_results.pop(job, None))  # when the attempt has ended
         return value

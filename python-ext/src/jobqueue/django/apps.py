@@ -17,7 +17,7 @@ from django.db import connections
 from django.db.models.signals import post_migrate
 from django.utils.connection import ConnectionDoesNotExist
 
-from .. import tasks as native
+from .. import tasks as jobqueue_tasks
 from ._dsn import store_dsn_of
 from ._lookup import default_queue, own_backends
 
@@ -31,29 +31,40 @@ class JobqueueConfig(AppConfig):
     def ready(self, *args: Any, **kwargs: Any) -> None:
         post_migrate.connect(_migrate_stores, sender=self)
         for backend in own_backends().values():
-            with suppress(ImproperlyConfigured, ConnectionDoesNotExist):  # see check()
-                store_dsn_of(connections[backend.database])  # before any tenant is selected
-            _wait_for_sqlite_lock(backend)
+            # The first call of store_dsn_of() remembers which database holds the jobs, before the
+            # application can switch to a tenant's. Backend.check() reports these errors.
+            with suppress(ImproperlyConfigured, ConnectionDoesNotExist):
+                store_dsn_of(connections[backend.database])
+            _use_immediate_transactions(backend)
+        # Choose the queue to which the delay() of a @jobqueue.task pushes.
         if "default" in own_backends():
-            native.set_default(default_queue)
+            jobqueue_tasks.set_default(default_queue)
         else:
-            _follow_tasks_setting("TASKS")
-            setting_changed.connect(_follow_tasks_setting)
+            _update_default_queue("TASKS")
+            setting_changed.connect(_update_default_queue)
 
 
-def _follow_tasks_setting(setting: str, **kwargs: Any) -> None:
-    """Django's default is the immediate backend. It applies only if the project has chosen it."""
-    if setting != "TASKS" or native._default not in (None, default_queue):
+def _update_default_queue(setting: str, **kwargs: Any) -> None:
+    """Makes the delay() of a @jobqueue.task use the default backend in TASKS, if possible.
+
+    Without a TASKS setting, delay() does not follow Django's default, the immediate backend, which
+    the project has not chosen. A queue that the application has set itself is kept.
+    """
+    if setting != "TASKS" or jobqueue_tasks._default not in (None, default_queue):
         return
-    native.set_default(None)
+    jobqueue_tasks.set_default(None)
     if settings.is_overridden("TASKS"):
         with suppress(ImproperlyConfigured, RuntimeError):  # no task API, or another backend
-            default_queue()
-            native.set_default(default_queue)
+            default_queue()  # called only to see whether it raises
+            jobqueue_tasks.set_default(default_queue)
 
 
-def _wait_for_sqlite_lock(backend: Any) -> None:
-    """A deferred transaction that reads and then writes fails at once if a worker has written."""
+def _use_immediate_transactions(backend: Any) -> None:
+    """Makes Django's transactions wait for the write lock of a SQLite file that workers share.
+
+    In SQLite's default mode, a transaction that reads and then writes fails at once if a worker has
+    written in between.
+    """
     with suppress(ImproperlyConfigured, ValueError):  # the system checks report these
         if backend.database in connections and backend.shares_sqlite_file:
             options = connections[backend.database].settings_dict["OPTIONS"]
@@ -61,10 +72,11 @@ def _wait_for_sqlite_lock(backend: Any) -> None:
 
 
 def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
-    """Creates or upgrades the tables that are written through Django's connection."""
+    """Creates or upgrades jobqueue's tables, if jobs are written through Django's connection."""
     for backend in own_backends().values():
         if backend.database != using:
             continue
+        # `plan` lists the applied migrations, so a `migrate` with nothing to do prints no hint.
         if verbosity and backend.queue.driver == "sqlite" and kwargs.get("plan"):
             name = Path(unquote(urlsplit(backend.queue.dsn).path)).name
             hint = f"jobqueue keeps files next to its store; add {name}* to .gitignore\n"

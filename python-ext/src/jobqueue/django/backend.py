@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The backend for django.tasks: its settings, enqueueing, results and system checks."""
+"""The backend for django.tasks: its settings, enqueueing, results and system checks.
+
+The store is the database that holds the jobs. A flow is a batch, chain or graph of jobs. A native
+task is one declared with @jobqueue.task instead of Django's @task.
+"""
 from __future__ import annotations
 
 import time
@@ -61,7 +65,7 @@ class Backend(BaseTaskBackend):
         super().__init__(alias, params, *args, **kwargs)
         self.queue_order: list[str] = list(params.get("QUEUES", [tasks.DEFAULT_TASK_QUEUE_NAME]))
         self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
-        self._mode: str | None = self.options.get("ENQUEUE")
+        self._configured_mode: str | None = self.options.get("ENQUEUE")
 
     @property
     def queue(self) -> Queue:
@@ -71,7 +75,7 @@ class Backend(BaseTaskBackend):
         take effect at once.
         """
         dsn = self.options.get("DSN") or store_dsn_of(connections[self.database])
-        mode = self._mode or self._default_mode()
+        mode = self._configured_mode or self._default_mode()
         key = (dsn, self.database, mode)
         queue = _queues.get(key)
         if queue is None:
@@ -87,18 +91,22 @@ class Backend(BaseTaskBackend):
         return TransactionAwareQueue(dsn, self.database, joins_transaction=mode == "in_transaction")
 
     def _default_mode(self) -> str:
-        """Not cached, because a test runner or a tenant can switch to another database."""
+        """Returns the default of ENQUEUE, which depends on whether the store is in DATABASE.
+
+        It is not cached, because a test runner or a tenant can switch to another database.
+        """
         connection = connections[self.database]
         if dsn := self.options.get("DSN"):
             is_shared = is_database_of(Queue(dsn), connection)
         else:
+            # The two differ while the connection is switched to a tenant's database.
             is_shared = store_dsn_of(connection) == dsn_of(connection)
         return "in_transaction" if is_shared else "on_commit"
 
     @property
     def in_transaction(self) -> bool:
         """Whether jobs are written through Django's connection. A memory store has no SQL."""
-        mode = self._mode or self._default_mode()
+        mode = self._configured_mode or self._default_mode()
         return mode == "in_transaction" and self.queue.driver != "memory"
 
     @property
@@ -114,8 +122,10 @@ class Backend(BaseTaskBackend):
     def validate_task(self, task: Any, *args: Any, **kwargs: Any) -> None:
         """Raises InvalidTask, or records the task for the worker. Django calls this for @task."""
         super().validate_task(task, *args, **kwargs)
-        # Only version 0.9 of django-tasks has this option.
-        if getattr(task, "enqueue_on_commit", None) is (self._mode == "immediately"):
+        # Only version 0.9 of django-tasks has this option. None leaves the choice to the backend.
+        task_waits = getattr(task, "enqueue_on_commit", None)
+        backend_waits = self._configured_mode != "immediately"
+        if isinstance(task_waits, bool) and task_waits != backend_waits:
             raise ImproperlyConfigured(f"{task.module_path}: enqueue_on_commit contradicts ENQUEUE")
         declare(task)
 
@@ -124,25 +134,27 @@ class Backend(BaseTaskBackend):
     def enqueue(self, task: Any, args: Any, kwargs: Any, *extra: Any, **named: Any) -> Any:
         """Stores the task as ENQUEUE specifies, and returns its TaskResult.
 
-        If a waiting job has the task's unique key, the result gets the id of that job, except in a
-        transaction that the push joins.
+        If the task has the option `unique` and a job with the same key is waiting, the result gets
+        the id of that job, unless the push is written inside Django's transaction.
 
         Raises TypeError for arguments that are not JSON, and otherwise the errors of push().
         """
         self.validate_task(task)
         result = new_result(task, str(uuid.uuid4()), args, kwargs, self.alias)
 
-        # The store's own timestamp is not known here, so get_result() reads this one.
+        # A push does not return the store's timestamp. This one is saved with the job, so that
+        # get_result() reports the same enqueued_at as the result that is returned here.
         enqueued_ms = time.time_ns() // 1_000_000
 
-        def stored(id: str) -> None:
+        def on_stored(id: str) -> None:
             update(result, id=id, enqueued_at=time_of_ms(enqueued_ms))
             for package in packages:
                 package.signals.task_enqueued.send(type(self), task_result=result)
 
         name, payload, options = self._message_of(result)
+        # `track` keeps the job and its return value after it has completed.
         options |= {"id": result.id, "track": True, "context": {ENQUEUED_MS: str(enqueued_ms)}}
-        self._push(name, payload, options, stored)
+        self._push(name, payload, options, on_stored)
         return result
 
     def message(self, task: Any, /, *args: Any, **kwargs: Any) -> tuple[str, Any, dict[str, Any]]:
@@ -154,13 +166,15 @@ class Backend(BaseTaskBackend):
         return self._message_of(new_result(task, "", args, kwargs, self.alias))
 
     def _message_of(self, result: Any) -> tuple[str, Any, dict[str, Any]]:
+        """Returns the job's name, payload and options, with those of @task and TASK_OPTIONS."""
         name, payload, options = message_of(result)
         overrides = self.options.get("TASK_OPTIONS", {}).get(name, {})
         if overrides or has_options(result.task):
             declared_options = TaskOptions(result.task, overrides)
             options = declared_options.for_call(result.args, result.kwargs, options)
         if "unique" in options and (tenant := tenant_of(connections[self.database])):
-            options["unique"] += f"@{tenant}"  # ids repeat among tenants
+            # A key such as "invoice:7" means a different row in each tenant's database.
+            options["unique"] += f"@{tenant}"
         return name, payload, options
 
     def push(self, name: str, payload: Any = None, options: dict[str, Any] | None = None) -> None:
@@ -173,12 +187,13 @@ class Backend(BaseTaskBackend):
         self._push(name, payload, options or {}, lambda id: None)
 
     def _push(
-        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[str], None]
+        self, name: str, payload: Any, options: dict[str, Any], on_stored: Callable[[str], None]
     ) -> None:
+        """Pushes a job, and calls on_stored(id) when it is written, possibly after the commit."""
         if isinstance(queue := self.queue, TransactionAwareQueue):
-            queue.push(name, payload, **options, _stored=stored)
+            queue.push(name, payload, **options, _stored=on_stored)
         else:
-            stored(queue.push(name, payload, **options))
+            on_stored(queue.push(name, payload, **options))
 
     # ---- results -----------------------------------------------------------------------------
 
@@ -223,7 +238,8 @@ class Backend(BaseTaskBackend):
                 driver = self.queue.driver
             if "memory" not in drivers():
                 return found  # the worker checks the other settings when it starts
-            # A new worker reads from its store, and these checks precede almost every command.
+            # Creating a worker validates the other settings, but also reads from its store. It gets
+            # one in memory, because these checks precede almost every management command.
             worker = DjangoWorker(self, Queue("memory:"))
         except (ImproperlyConfigured, TypeError, ValueError) as error:
             report(checks.Error, "E003", str(error))
@@ -247,7 +263,10 @@ class Backend(BaseTaskBackend):
 
 
 def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
-    """Backend.message() for a task of any backend, as a child job for Job.call_all()."""
+    """Describes a call of a Django task for Job.call_all(), which runs it as a child job.
+
+    Returns (name, payload, options) like Backend.message(), but accepts a task of any backend.
+    """
     if not isinstance(backend := task.get_backend(), Backend):
         return message_of(new_result(task, "", args, kwargs, backend.alias))
     name, payload, options = backend.message(task, *args, **kwargs)

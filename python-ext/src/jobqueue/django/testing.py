@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
-"""Helpers for the tests of a Django project."""
+"""Helpers for the tests of a Django project.
+
+job_tester() collects enqueued tasks in memory, where a test can inspect and run them. Tests that
+use the real store (the database that holds the jobs) can clean up with EmptyStoreMixin.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -54,8 +58,11 @@ class _DjangoJobTester(JobTester):
         self._at_exit.enter_context(patch.object(self.worker, "_runner", runner))
         return super().__enter__()
 
+    # Django runs an async test in another thread, from which sync_to_async() returns to the main
+    # one. pytest-asyncio runs it in the main thread.
+
     async def arun_pending(self, *, raise_errors: bool = True) -> int:
-        if threading.current_thread() is threading.main_thread():  # as with pytest-asyncio
+        if threading.current_thread() is threading.main_thread():
             return await super().arun_pending(raise_errors=raise_errors)
         return await sync_to_async(self.run_pending)(raise_errors=raise_errors)
 
@@ -65,20 +72,28 @@ class _DjangoJobTester(JobTester):
         return await sync_to_async(self._run)(raise_errors)
 
     def run_immediately(self) -> None:
+        """Runs each job when it is pushed or, inside atomic(), when that block has ended.
+
+        A TestCase never commits, and Django has no hook for the end of a block. Atomic.__exit__ is
+        therefore wrapped.
+        """
         super().run_immediately()
-        end = transaction.Atomic.__exit__  # in a TestCase, no hook reports the end of a block
+        exit_atomic = transaction.Atomic.__exit__
 
-        def end_and_run(*args: Any) -> Any:
+        def exit_and_run_jobs(*args: Any) -> Any:
             has_jobs = getattr(self.queue, "_awaiting_test_commit", None)
-            return self._push_and_run(end, *args) if has_jobs else end(*args)
+            # _push_and_run() calls any function, and then runs the pending jobs.
+            return self._push_and_run(exit_atomic, *args) if has_jobs else exit_atomic(*args)
 
-        self._at_exit.enter_context(patch.object(transaction.Atomic, "__exit__", end_and_run))
+        self._at_exit.enter_context(patch.object(transaction.Atomic, "__exit__", exit_and_run_jobs))
 
 
 class _AsgirefRunner(Runner):
     """Awaits with async_to_sync(), so that the ORM's async methods run in the calling thread."""
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
+        """Returns (True, result) or (False, exception). A job's timeout cancels the awaitable."""
+
         async def run() -> Any:
             self._core.set_cancel_callback(partial(self._cancel, asyncio.current_task()))
             try:
@@ -89,11 +104,13 @@ class _AsgirefRunner(Runner):
         return self._core.call(async_to_sync(run), ())
 
     def allow_reuse(self, job: Job) -> None:
+        """Declares that an interrupted job stopped cleanly, so the worker may run further jobs."""
         job._set_cooperative()
 
 
 @contextmanager
 def _memory_worker() -> Iterator[Worker]:
+    """Points every backend in TASKS to one store in memory, and yields a worker for it."""
     default = tasks.default_task_backend.options
     shared = {"DSN": "memory:", **{key: default.get(key) for key in ("DATABASE", "ENQUEUE")}}
     if not hasattr(settings, "TASKS"):  # django-tasks keeps its default elsewhere
@@ -107,7 +124,8 @@ def _memory_worker() -> Iterator[Worker]:
     def reload_backends(enter: bool) -> None:
         setting_changed.send(Backend, setting="TASKS", value=settings.TASKS, enter=enter)
 
-    # override_settings() must end in reverse order, which pytest-django's `settings` would violate.
+    # TASKS is patched in place. Uses of override_settings() must end in the reverse order of their
+    # start, which is not certain if the test also has pytest-django's fixture `settings`.
     with ExitStack() as stack:
         stack.callback(reload_backends, enter=False)
         stack.enter_context(patch.dict(settings.TASKS, entries))
@@ -117,9 +135,12 @@ def _memory_worker() -> Iterator[Worker]:
 
 
 def _calls_with(task: Any, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
-    """Selects the task's jobs by parameter name, however the arguments were passed."""
-    parameters = list(inspect.signature(task.func).parameters.values())[task.takes_context :]
-    signature = inspect.Signature(parameters)
+    """Returns the jobs that have these arguments, whether passed by name or by position.
+
+    JobTester.pushed() calls this for a Django task.
+    """
+    parameters = list(inspect.signature(task.func).parameters.values())
+    signature = inspect.Signature(parameters[1:] if task.takes_context else parameters)
     signature.bind_partial(**arguments)  # raises TypeError for a misspelled name
     expected = normalize_json(arguments)
 

@@ -38,6 +38,7 @@ def _serve(
     backend: str | None = None,
     hide_payloads: bool = False,
 ) -> Any:
+    """Checks the user's permissions, and passes the request on to the Dashboard."""
     user = getattr(request, "user", None)  # missing without AuthenticationMiddleware
     may_change = _may(user, "change")
     if not may_change and not _may(user, "view"):
@@ -48,25 +49,28 @@ def _serve(
             return redirect_to_login(request.get_full_path())
         raise PermissionDenied("the dashboard requires the permission jobqueue.view_dashboard")
 
-    name = user.get_username() if user and user.is_authenticated else None
-    target = quote(subpath)
+    username = user.get_username() if user and user.is_authenticated else None
+    path_and_query = quote(subpath)
     if query := request.META.get("QUERY_STRING"):
-        target += "?" + quote(query, safe="%&=+")
-    status, headers, body = Dashboard(
+        path_and_query += "?" + quote(query, safe="%&=+")
+    dashboard = Dashboard(
         find_backend(backend).queue, read_only=not may_change, hide_payloads=hide_payloads
-    ).handle(
+    )
+    status, headers, body = dashboard.handle(
         request.method,
-        target,
-        quote(request.path.removesuffix(subpath)),
-        settings.CSRF_HEADER_NAME.removeprefix("HTTP_").replace("_", "-"),
-        get_token(request),
+        path_and_query,
+        base_path=quote(request.path.removesuffix(subpath)),
+        csrf_header=settings.CSRF_HEADER_NAME.removeprefix("HTTP_").replace("_", "-"),
+        csrf_token=get_token(request),
         # The CSRF check has consumed a multipart body.
-        b"" if request.content_type == "multipart/form-data" else request.body,
-        str(name or ""),
+        body=b"" if request.content_type == "multipart/form-data" else request.body,
+        user=str(username or ""),
     )
     if request.method == "POST":
-        # Django's default configuration discards lower levels.
-        _logger.warning("dashboard change: user=%r status=%d POST %s", name, status, target)
+        # This audit entry is a warning, because Django's default logging discards lower levels.
+        _logger.warning(
+            "dashboard change: user=%r status=%d POST %s", username, status, path_and_query
+        )
     return HttpResponse(body, status=status, headers=headers)
 
 
