@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Macros and conventions shared by all public headers.
+ * Macros and conventions shared by all public headers. The "store" is the database or Redis server
+ * that holds the jobs, and a "driver" is the code for one kind of store.
  *
  * A string with a length parameter need not be NUL-terminated and may contain NUL bytes. Durations
  * (suffix _ms) are in milliseconds. Timestamps (suffix _at_ms) are milliseconds since the Unix
@@ -33,6 +34,7 @@
 #define JOBQ_END_DECLS
 #endif
 
+/* JOBQ_API marks an exported function. JOBQ_BUILDING is defined while the library is compiled. */
 #if defined(__GNUC__) && defined(JOBQ_BUILDING)
 #define JOBQ_API __attribute__((visibility("default")))
 #else

@@ -5,6 +5,10 @@
  * miss a job that changes its state meanwhile, or visit it twice. An action repeats its scan to
  * find such jobs.
  *
+ * A dead job has failed for good or was cancelled. A blocked job waits for a concurrency or rate
+ * limit. A summary is the short record, without a payload, that the history keeps of a done job. A
+ * flow is a chain, batch or graph of jobs.
+ *
  * A scan belongs to the thread and the process that use its queue handle.
  */
 #ifndef JOBQUEUE_FILTER_H
@@ -14,8 +18,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Zero-initialise it and set `size`. A job must match every member that is not NULL or 0. An empty
- * string is an error. */
+/* The conditions that select jobs. Zero-initialise it and set `size`. A job must match every member
+ * that is not NULL or 0. An empty string is an error. */
 typedef struct {
     size_t size; /* sizeof(jobq_filter) */
     const char *queue;
@@ -23,8 +27,8 @@ typedef struct {
      * failed attempt) or "any". "done" includes the summaries of jobq_queue_recent.
      * "dead" leaves out cancelled jobs unless `reason` is set. */
     const char *state;
-    const char *name; /* the job's name or its jobq_display_name */
-    const char *tag, *group;
+    const char *name;        /* the job's name or its jobq_display_name */
+    const char *tag, *group; /* as given in the push options `tags` and `group` */
     /* "NAME=VALUE", each 1 to 128 bytes: the job's argument NAME (see jobq_info_arguments) is
      * exactly VALUE, or is a list that contains it. "42" matches both the number and the string. */
     const char *arg;
@@ -36,19 +40,20 @@ typedef struct {
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
-    /* The job is reserved by this worker, or has an attempt by it in its history. It is a host's
-     * name, a worker's id (HOST:PID:RANDOM), its start from HOST:PID on, or its last six or more
-     * characters. */
+    /* The job is reserved by this worker, or has an attempt by it in its history. The value is a
+     * host's name or a worker's id (HOST:PID:RANDOM). An id may be shortened to a prefix that
+     * includes HOST:PID, or to its last six or more characters. */
     const char *worker;
     int64_t larger_than; /* the payload has more bytes than this */
     bool hide_payloads;  /* search only the id, name, group, tags, key, workers and error class */
 } jobq_filter;
 
 #define JOBQ_FAILURE_KEY_SIZE 17
-/* Writes 16 hexadecimal digits. Dead jobs have the same key if their display name, error class and
- * error message are the same. Words that contain a digit are ignored in the message, because they
- * are usually ids. The exception is a three-digit number after "HTTP", "status", "code" or "error".
- * A job without an error contributes its reason instead. @since 0.1 */
+/* Computes the key by which similar failures are grouped, as 16 hexadecimal digits. Dead jobs have
+ * the same key if their display name, error class and error message are the same. Words that
+ * contain a digit are ignored in the message, because they are usually ids. The exception is a
+ * three-digit number after "HTTP", "status", "code" or "error". A job without an error contributes
+ * its reason instead. @since 0.1 */
 JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE]);
 /* Whether the job waits after a failed attempt, as the state "retrying" selects it. @since 0.1 */
 JOBQ_API bool jobq_info_is_retrying(const jobq_info *job);
@@ -65,18 +70,22 @@ typedef struct jobq_scan jobq_scan;
 
 /* All members may be NULL or 0. */
 typedef struct {
-    const char
-        *after;      /* the `next` of an earlier scan, or the JOBQ_INFO_CURSOR of one of its jobs */
-    size_t expected; /* how many jobs the caller will read */
+    /* Where to continue: the `next` of an earlier scan, or the JOBQ_INFO_CURSOR of one of its
+     * jobs. */
+    const char *after;
+    size_t expected;   /* how many jobs the caller will read */
     int64_t budget_ms; /* load no further page after this time, once some progress has been made */
-    bool prefers_summaries; /* saves a store call per done job, but omits payloads and results */
+    /* Return done jobs as summaries, without payloads and results. This saves a store call per
+     * job. */
+    bool prefers_summaries;
     /* The jobs may lack payloads and results of more than 4 KiB, which are then not fetched. They
      * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
     bool omits_payloads;
-    bool matches_short_ids; /* `search` also matches as a short id (sys/short_id.h) */
-    /* For a caller that knows which queues are empty: replaces `queue` with the first name after it
-     * that may have jobs in the state, or returns false. For the filter "retrying", the state is
-     * JOBQ_DELAYED and stands for all retrying jobs. */
+    bool matches_short_ids; /* `search` also matches the start or end of a UUID job id */
+    /* Lets a caller that knows which queues are empty make the scan skip them. The callback
+     * overwrites `queue` with the next queue name that may have jobs in `state`. It returns false
+     * if there is none. For the filter "retrying", the state is JOBQ_DELAYED and stands for all
+     * retrying jobs. */
     bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);
     void *user_data;
 } jobq_scan_options;
@@ -95,11 +104,12 @@ JOBQ_API int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter,
 /* Returns the next matching job, which is valid until the next call on the scan. Returns NULL at
  * the end, when the budget is used up, and after an error. @since 0.1 */
 JOBQ_API const jobq_info *jobq_scan_next(jobq_scan *scan);
-/* Skips the remaining jobs with the queue and state of the unfinished job that was just returned.
- * @since 0.1 */
+/* Skips the remaining jobs that have the same queue and state as the job that was just returned.
+ * That job must be neither done nor dead. @since 0.1 */
 JOBQ_API void jobq_scan_skip_queue(jobq_scan *scan);
 /* Frees the scan, and returns 0 or the error that ended it. `result_out` may be NULL. If the last
- * call of jobq_scan_next returned a job, `next` continues with that job. @since 0.1 */
+ * call of jobq_scan_next returned a job, a scan that continues at `next` returns that job again.
+ * @since 0.1 */
 JOBQ_API int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out);
 
 /* ---- actions --------------------------------------------------------------------------------- */
@@ -114,36 +124,38 @@ typedef enum {
 
 #define JOBQ_SKIP_REASON_SIZE 900
 
-/* Zero-initialise it. */
+/* The parameters and the results of jobq_queue_apply. Zero-initialise it. */
 typedef struct {
     jobq_action_kind kind;
-    /* Unless NULL, these jobs or flows are retried or deleted, and the filter may have only a
-     * state. Without one, dead and delayed jobs are retried, and dead and done jobs are deleted.
-     * `results` receives a code for each id, for jobq_queue_partial_error.
+    /* The ids of the jobs or flows to act on, or NULL to select jobs with the filter. With ids, the
+     * filter may have only a state. The actions use them as follows:
      *
-     * A move takes waiting and dead jobs. It does not use `results`, and reports an id that it
-     * cannot move as a skipped job.
+     *     retry   takes dead and delayed jobs, unless the filter has a state
+     *     delete  takes dead and done jobs, unless the filter has a state
+     *     move    takes waiting and dead jobs, and counts any other id in `skipped`
+     *     cancel  calls jobq_queue_cancel for each id, and ignores those that are not found
      *
-     * A cancellation calls jobq_queue_cancel for each id, and ignores those that are not found. It
-     * does not use `results`, and allows neither a state nor a dry run. */
+     * A cancellation by id allows neither a state nor a dry run. */
     const char *const *ids;
     size_t id_count;
+    /* A retry or deletion writes a code for each id here, for jobq_queue_partial_error. */
     int *results;
-    const char *step; /* with one id: see jobq_queue_retry_from_step */
+    const char *step; /* a retry of one id runs the job again from this step (steps.h) */
     const char *to;   /* the target queue of a move */
 
-    bool all;          /* allows an empty filter */
-    bool dry_run;      /* only count the jobs */
-    bool fresh;        /* see JOBQ_RETRY_FRESH */
-    bool hard;         /* see jobq_queue_cancel */
-    bool without_undo; /* a deletion does not skip the jobs that have pending undos (steps.h) */
-    /* Jobs that were pushed after this time on the store's clock are left alone, or those that died
-     * after it if only dead jobs are selected. 0 is replaced with the current time. */
+    bool all;     /* allows an empty filter */
+    bool dry_run; /* only count the jobs */
+    bool fresh;   /* a retry discards the job's stored steps, so that they all run again */
+    bool hard;    /* a cancellation interrupts and then kills a running handler */
+    /* Also delete the jobs whose undos (compensating functions, see steps.h) have yet to run. */
+    bool without_undo;
+    /* A cutoff on the store's clock. Jobs that were pushed after it are left alone. If only dead
+     * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
-    /* 0: no limit. A retry of jobs that have a group exceeds the budget if it must, because it
-     * reads all selected jobs to find their order. So does a move, for one queue at a time. An
-     * erasure ignores it. */
+    /* How long the call may take; 0 = no limit. A retry of jobs that have a group exceeds the
+     * budget if it must, because it reads all selected jobs to find their order. So does a move,
+     * for one queue at a time. An erasure (see below) ignores it. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
@@ -154,7 +166,8 @@ typedef struct {
     /* The rest is set only for a filter or a move. */
     int64_t skipped; /* matching jobs on which the action could not take effect */
     char skip_reason[JOBQ_SKIP_REASON_SIZE]; /* an example and the remedy for each cause, or "" */
-    char conflict_id[JOBQ_ID_SIZE]; /* one of those, if unique keys were the only cause, or "" */
+    /* The id of one skipped job if all were skipped because their unique keys are in use, or "". */
+    char conflict_id[JOBQ_ID_SIZE];
     jobq_scan_result scan;
 } jobq_action;
 
@@ -168,9 +181,9 @@ typedef struct {
  * doc/reference/behaviour.md). It needs about 150 bytes of memory per job of a queue, and returns
  * JOBQ_EUNSUPPORTED on Redis Cluster.
  *
- * A deletion with the state "any" and a tag, argument, group or search is an erasure (rule F10 in
- * doc/reference/behaviour.md). It also deletes child jobs, failure hooks and what flows keep of the
- * jobs, and triggers no callback.
+ * A deletion with the state "any" and a tag, argument, group or search is an erasure, which serves
+ * to remove all data about someone (rule F10 in doc/reference/behaviour.md). It also deletes child
+ * jobs, failure hooks and what flows keep of the jobs, and triggers no callback.
  *
  * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
  * dry run, or another error code. @since 0.1 */

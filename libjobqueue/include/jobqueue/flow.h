@@ -4,6 +4,9 @@
  * different queues. A member is enqueued once the members that it depends on are done, and can read
  * their results. Workers advance a flow, so its status lags slightly behind its jobs.
  *
+ * A large flow is stored in several chunks. If its producer stops before the last one, the flow is
+ * "abandoned", and its members are cancelled.
+ *
  * jobq_queue_cancel, jobq_queue_retry_dead_ids and jobq_queue_delete_ids accept a flow's id.
  */
 #ifndef JOBQUEUE_FLOW_H
@@ -23,10 +26,10 @@ typedef enum {
 
 /* A callback is an ordinary job that the flow enqueues at most once. */
 typedef enum {
-    JOBQ_FLOW_THEN,    /* when all members are done */
-    JOBQ_FLOW_CATCH,   /* when the first member fails, or the flow is abandoned */
-    JOBQ_FLOW_FINALLY, /* when no more members can run, for whatever reason */
-    JOBQ_FLOW_CALLBACKS
+    JOBQ_FLOW_THEN,     /* when all members are done */
+    JOBQ_FLOW_CATCH,    /* when the first member fails, or the flow is abandoned */
+    JOBQ_FLOW_FINALLY,  /* when no more members can run, for whatever reason */
+    JOBQ_FLOW_CALLBACKS /* the number of kinds */
 } jobq_flow_callback_kind;
 
 /* A flow id is "flow~" followed by a UUID. Its size includes the NUL. */
@@ -42,15 +45,15 @@ typedef struct jobq_flow jobq_flow; /* a flow that is being created */
  * Set the callbacks, add the members, call jobq_flow_commit, and free *flow_out with jobq_flow_free
  * before `queue` is freed. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM.
  *
- * The option `id` prevents creating a flow twice. If a retained flow with the same first queue has
- * that `id`, adding a member or committing fails with JOBQ_EEXISTS. With `idempotent`, they instead
- * succeed and store nothing, unless that flow was abandoned. After the commit, jobq_flow_id then
- * returns the id of the existing flow. @since 0.1 */
+ * The option `id` prevents creating a flow twice. If the store still has a flow with that `id`
+ * whose first member is in the same queue, adding a member or committing fails with JOBQ_EEXISTS.
+ * With `idempotent`, they instead succeed and store nothing, unless that flow was abandoned. After
+ * the commit, jobq_flow_id then returns the id of the existing flow. @since 0.1 */
 JOBQ_API int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
                            jobq_flow **flow_out);
 /* Adds a callback and returns its message (borrowed), which the caller must fill in before adding
- * members. The restrictions on members apply. Returns NULL with JOBQ_EINVAL if a member was already
- * added, or with JOBQ_ENOMEM. */
+ * members. The message has the same restrictions as in jobq_flow_add. Returns NULL with JOBQ_EINVAL
+ * if a member was already added, or with JOBQ_ENOMEM. */
 JOBQ_API jobq_message *jobq_flow_callback(jobq_flow *flow, jobq_flow_callback_kind which);
 /* Adds a copy of `m` as the next member. jobq_message_id then returns the member's job id. The
  * message must not have a guard or the options `id`, `unique` or on_expire=drop.
@@ -113,7 +116,9 @@ typedef struct {
      * the next failure. The name is also "" if the job was gone when the flow noticed the failure.
      * The callback `catch` has these fields in its context. */
     char failed_job_id[37], failed_key[256], failed_name[256], failed_error[1024];
-    char parent_id[129]; /* the job that called the members as its child jobs, or "" */
+    /* If a handler created this flow with jobq_job_call (steps.h), the id of its job. Otherwise
+     * "". */
+    char parent_id[129];
 } jobq_flow_status;
 
 /* These return a static string, such as "batch" or "running". */
@@ -146,8 +151,8 @@ JOBQ_API int jobq_queue_check_flows(jobq_queue *queue,
 
 /* ---- listing members ------------------------------------------------------------------------- */
 
-/* A batch records the name and run time of this many of its first members, and of those that have a
- * result. Chains and graphs record them for all members. */
+/* A chain or graph keeps the name and run time of every member. A batch can be huge, so it keeps
+ * them only for this many of its first members, and for members that have a result. */
 #define JOBQ_FLOW_LISTED_MEMBERS 200
 
 typedef struct jobq_flow_members jobq_flow_members; /* a page of members; it owns their strings */
@@ -173,7 +178,7 @@ typedef struct {
  * page that is not full is the last.
  *
  * The call examines members until the page is full, and each may cost a query in each of the flow's
- * queues. The states "dead" and "deleted" need that only for the members that have failed.
+ * queues. Selecting "dead" or "deleted" is cheaper, because only failed members are queried.
  *
  * Free *members_out with jobq_flow_members_free. Returns 0, JOBQ_EINVAL, JOBQ_ENOTFOUND,
  * JOBQ_EPAYLOAD if the flow is unreadable, or a store error. @since 0.1 */
@@ -208,8 +213,9 @@ JOBQ_API int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n,
  * @since 0.1 */
 JOBQ_API const char *jobq_job_flow_id(const jobq_job *job);
 /* Like jobq_queue_flow_result for the job's own flow. For a member of a chain, NULL means the
- * previous member. The result is borrowed until the next call on the job. A child process opens its
- * own connection. Fails with JOBQ_EINVAL if the job is not in a flow. @since 0.1 */
+ * previous member. The result is borrowed until the next call on the job. In a worker's child
+ * process, the call opens a connection of its own. Fails with JOBQ_EINVAL if the job is not in a
+ * flow. @since 0.1 */
 JOBQ_API int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_out);
 /* Adds `n` independent members to the flow of a running member. The flow does not finish before
  * they do, but no other member waits for them. Their default queue is the job's own, capacities do

@@ -2,6 +2,11 @@
  *
  * Administration: inspect jobs without reserving them, retry or delete dead jobs, read statistics
  * and run diagnostics. Jobs are always loaded in pages of bounded size.
+ *
+ * A dead job has failed for good or was cancelled. A flow is a chain, batch or graph of jobs
+ * (flow.h). A step is a part of a handler whose outcome is stored, so that a retry skips it, and an
+ * undo is a function that reverses a step (steps.h). A summary is the short record that remains of
+ * a done job; see jobq_queue_recent.
  */
 #ifndef JOBQUEUE_INSPECT_H
 #define JOBQUEUE_INSPECT_H
@@ -48,24 +53,29 @@ typedef enum {
     /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
      * valid when the job leaves the list. */
     JOBQ_INFO_CURSOR,
-    /* What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
-     * "tag", "arg" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its
-     * ordered group waits for a retry, or for a pause or limit); or "turn" (a free worker, and the
-     * jobs ahead of it). Set by jobq_queue_find and in lists. */
+    /* What a blocked job waits for (limits.h):
+     *
+     *     X_concurrency, X_rate  a limit, where X is group, name, tag, arg or queue
+     *     paused                 the end of a pause
+     *     ordered_retry          an earlier job of its ordered group, which awaits a retry
+     *     ordered_held           such an earlier job, which a pause or limit holds back
+     *     turn                   a free worker, and the jobs ahead of it
+     *
+     * Set by jobq_queue_find and in lists. */
     JOBQ_INFO_BLOCKED_BY,
     JOBQ_INFO_FLOW_ID /* the flow of which the job is a member or callback */
 } jobq_info_text_field;
 typedef enum {
-    JOBQ_INFO_STATE, /* a jobq_state; job.h explains the counters, STALLS and FENCE */
-    JOBQ_INFO_VERSION,
+    JOBQ_INFO_STATE,   /* a jobq_state */
+    JOBQ_INFO_VERSION, /* of the payload format */
     JOBQ_INFO_PRIORITY,
-    JOBQ_INFO_ATTEMPT, /* failures + crashes, plus 1 unless the job is dead */
-    JOBQ_INFO_DELIVERIES,
+    JOBQ_INFO_ATTEMPT,    /* failures + crashes, plus 1 unless the job is dead */
+    JOBQ_INFO_DELIVERIES, /* times the job was reserved */
     JOBQ_INFO_FAILURES,
     JOBQ_INFO_CRASHES,
     JOBQ_INFO_RELEASES,
-    JOBQ_INFO_STALLS,
-    JOBQ_INFO_FENCE,
+    JOBQ_INFO_STALLS, /* consecutive deliveries that were lost to an expired lease */
+    JOBQ_INFO_FENCE,  /* a fencing token, which increases with every delivery */
     JOBQ_INFO_ENQUEUED_AT_MS,
     JOBQ_INFO_AVAILABLE_AT_MS,
     JOBQ_INFO_RESERVED_UNTIL_MS,
@@ -73,7 +83,7 @@ typedef enum {
     JOBQ_INFO_KEPT_UNTIL_MS,    /* when a done or dead job is deleted; 0 = never */
     JOBQ_INFO_BLOCKED_UNTIL_MS, /* when the rate limit next lets a job start; 0 = unknown */
     JOBQ_INFO_SNOOZED,          /* 1 if postponed because a worker had no handler for it */
-    JOBQ_INFO_CANCEL,           /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
+    JOBQ_INFO_CANCEL,           /* 1 if asked to cancel, 2 if also to be interrupted, else 0 */
     JOBQ_INFO_SUSPENSIONS,      /* runs that ended to wait for a time, a signal or child jobs */
     JOBQ_INFO_PAYLOAD_SIZE      /* in bytes, even if a scan has omitted it; 0 if it was not kept */
 } jobq_info_number_field;
@@ -196,13 +206,14 @@ enum {
  *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
  *     JOBQ_EINVAL     it would not run, for example because its flow is cancelled
  *
- * The id of a flow stands for its dead jobs, but a retry leaves out the cancelled ones. Returns the
- * number of affected jobs or an error code. */
+ * Given the id of a flow, it retries the flow's dead jobs, except for the cancelled ones. Returns
+ * the number of affected jobs or an error code. */
 JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                            unsigned flags, int *results);
 /* Deletes those of the jobs that are in one of the `states` (see JOBQ_STATE_BIT), and runs no
- * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The rest
- * is as in jobq_queue_retry_dead_ids.
+ * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The id of
+ * a flow stands for its dead jobs. `dry_run`, `results` and the return value work as in
+ * jobq_queue_retry_dead_ids.
  *
  * A job with pending undos (steps.h) is left unchanged. Its result, and that of its flow, is
  * JOBQ_EINCOMPLETE. jobq_queue_apply can delete it.
@@ -214,8 +225,8 @@ JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids
                                        unsigned states, bool dry_run, int *results);
 /* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The
  * result is JOBQ_ENOTFOUND for a job that is not delayed, JOBQ_EEXISTS for one that waits for its
- * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. The rest
- * is as in jobq_queue_retry_dead_ids. @since 0.1 */
+ * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. `dry_run`,
+ * `results` and the return value work as in jobq_queue_retry_dead_ids. @since 0.1 */
 JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n,
                                     bool dry_run, int *results);
 /* Summarises the `results` of the three functions above as one error, whose message gives the
@@ -243,9 +254,10 @@ typedef enum {
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD, /* without the cancelled jobs */
     JOBQ_STAT_CANCELLED,
-    JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled; the capacity limits the first two */
+    JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled; the capacity limits backlog + dead */
     JOBQ_STAT_BACKLOG, /* ready + delayed + blocked + reserved */
-    /* -1 if no job is ready. In a queue with no live worker, the first blocked job counts too. */
+    /* How long the oldest ready job has waited, or -1 if no job is ready. In a queue with no live
+     * worker, the first blocked job counts too. */
     JOBQ_STAT_OLDEST_READY_AGE_MS,
     JOBQ_STAT_CAPACITY, /* 0: no limit */
     JOBQ_STAT_PAUSED,   /* 1 if paused individually or globally */
@@ -340,7 +352,8 @@ JOBQ_API void jobq_name_metrics_free(jobq_name_metrics *list);
 
 /* Fills `values_out` with the backlogs of `count` (1 to 1440) minutes, from `first_minute` on,
  * which is counted from the Unix epoch. Workers record a queue's backlog about once a minute, and a
- * value stands for up to five further minutes. It is -1 where there is none. @since 0.1 */
+ * minute without a sample repeats the last one, for up to five minutes. After that, its value is
+ * -1. @since 0.1 */
 JOBQ_API int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t first_minute,
                                  size_t count, int64_t *values_out);
 
@@ -349,7 +362,8 @@ JOBQ_API int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t fi
 /* A snapshot of the store's live workers. It owns the strings that its accessors return. */
 typedef struct jobq_workers jobq_workers;
 
-/* A step whose function is running although its start is not stored. */
+/* A running step that is known only from its worker's heartbeat, because the store has no record of
+ * it yet. `occurrence` counts the earlier steps of the same name in that run. */
 typedef struct {
     const char *name; /* NULL if there is no such step */
     int64_t occurrence, started_at_ms;
@@ -368,7 +382,8 @@ typedef struct {
 /* What jobq_queue_pause_worker and jobq_queue_stop_worker have asked of a worker. */
 typedef enum { JOBQ_WORKER_RUNNING, JOBQ_WORKER_PAUSED, JOBQ_WORKER_STOPPING } jobq_worker_state;
 
-/* A live worker. Callers of jobq_queue_reserve have an id and a host, but no other description. */
+/* A live worker. It is a master process whose children run the handlers, or a single (inline)
+ * process. A process that calls jobq_queue_reserve is listed too, with only an id and a host. */
 typedef struct {
     const char *id, *host;
     const char *name;            /* the worker option `name`, or NULL */

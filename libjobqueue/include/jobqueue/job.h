@@ -6,6 +6,9 @@
  * To settle a job is to end its attempt with an outcome (to acknowledge it). A worker is either a
  * single process or a pool, in which children run the handlers and a dispatcher process makes the
  * store calls. A snoozed job is postponed without using a try.
+ *
+ * A lease is a worker's time-limited claim on its jobs. If it is not renewed, the jobs go to
+ * another worker, and the lease is "lost". A dead job has failed for good or was cancelled.
  */
 #ifndef JOBQUEUE_JOB_H
 #define JOBQUEUE_JOB_H
@@ -35,13 +38,14 @@ typedef struct jobq_job jobq_job;
     X(JOBQ_OUTCOME_UNKNOWN_NAME, "unknown_name") /* snoozed: no handler for the name */            \
     X(JOBQ_OUTCOME_UNSUPPORTED_VERSION, "unsupported_version") /* snoozed: unknown version */      \
     X(JOBQ_OUTCOME_UNSTARTED, "unstarted")                     /* requeued before it started */    \
-    X(JOBQ_OUTCOME_SUSPENDED, "suspended")                     /* waits at a step (steps.h) */     \
-    X(JOBQ_OUTCOME_THROTTLED, "throttled") /* an uncounted release; see jobq_job_throttle */
+    X(JOBQ_OUTCOME_SUSPENDED, "suspended")                     /* continues later (steps.h) */     \
+    X(JOBQ_OUTCOME_THROTTLED, "throttled") /* postponed by jobq_job_throttle (limits.h) */
 #define JOBQ__OUTCOME_ENUM(constant, name) constant,
 typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
 /* Returns the outcome's name as a static string, such as "timed_out", or "unknown". */
 JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);
 
+/* The numeric fields that jobq_job_get returns. */
 typedef enum {
     JOBQ_JOB_DELIVERIES, /* times the job was reserved, including this one */
     JOBQ_JOB_FAILURES,   /* attempts that failed or timed out */
@@ -69,7 +73,8 @@ JOBQ_API int64_t jobq_job_get(const jobq_job *job, jobq_job_number which);
 /* Returns the encoded payload, for jobq_reader_open. `n_out` receives its size and `format_out` a
  * JOBQ_FORMAT_*; both may be NULL. */
 JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out);
-/* Reads the i-th key and value of the context. Returns false if `i` is out of range. */
+/* Reads the i-th key and value of the context, a map of strings such as trace ids that was pushed
+ * with the job. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                                const char **value, size_t *value_n);
 /* Returns the job's tags, separated by commas (borrowed), or NULL if it has none. @since 0.1 */
@@ -101,10 +106,10 @@ JOBQ_API int jobq_job_fail(jobq_job *job);
  * Returns 0, JOBQ_ELEASE or a store error. */
 JOBQ_API int jobq_job_extend(jobq_job *job);
 /* Renews the lease of a job from jobq_queue_reserve in the background, until the first attempt to
- * settle it or until it is freed. The lease then only determines how soon the end of this process
- * is noticed. All such jobs of a queue handle share one thread, which blocks all Unix signals, and
- * one extra connection. A forked process renews nothing. Has no effect on a worker's job, or on the
- * memory store. Returns 0, JOBQ_ELEASE or another error code. @since 0.1 */
+ * settle it or until it is freed. The job can then run for any time, and its lease expires only if
+ * this process dies. All such jobs of a queue handle share one thread, which blocks all Unix
+ * signals, and one extra connection. A forked process renews nothing. Has no effect on a worker's
+ * job, or on the memory store. Returns 0, JOBQ_ELEASE or another error code. @since 0.1 */
 JOBQ_API int jobq_job_keep_alive(jobq_job *job);
 /* Returns true if the job's lease was lost, so that its outcome will be rejected. @since 0.1 */
 JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
@@ -114,8 +119,8 @@ JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
 JOBQ_API bool jobq_job_is_cancelled(const jobq_job *job);
 /* Returns true if the worker was asked to stop, so that a long job can end early. */
 JOBQ_API bool jobq_job_is_stopping(const jobq_job *job);
-/* Counts the timeout of a running job from now. Unlike a stored step, it renews no tries.
- * @since 0.1 */
+/* Restarts the timeout of a running job, so that it counts from now. The number of tries that the
+ * job has left stays the same. @since 0.1 */
 JOBQ_API void jobq_job_reset_timeout(jobq_job *job);
 
 /* ---- progress, results and fenced statements ------------------------------------------------- */
@@ -132,7 +137,7 @@ JOBQ_API int jobq_job_progress(jobq_job *job, double percent, const char *note, 
  * for one job must not overlap. @since 0.1 */
 JOBQ_API void jobq_job_log(jobq_job *job, const char *message, size_t n);
 /* Returns true if the job's result will be retained, because of the options track and keep_done or
- * because the job is in a flow. @since 0.1 */
+ * because the job is in a chain, batch or graph. @since 0.1 */
 JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
 /* Sets the result to store if the job completes. `body` is encoded in `format` (JOBQ_FORMAT_*) and
  * is copied. Does nothing if the result will not be retained.
@@ -141,10 +146,11 @@ JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
  * JOBQ_EINVAL or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n);
 
-/* Executes a Lua script in Redis, atomically with a check that the job is still reserved under this
- * lease. An expired lease passes the check until the job has been requeued for another worker. A
- * script that fails is not rolled back. *value_out (may be NULL) is the script's result; its bytes
- * are borrowed until the job's next call. A child opens its own connection.
+/* Executes a "fenced" statement: a Lua script that Redis runs atomically with a check that the job
+ * is still reserved under this lease. An expired lease passes the check until the job has been
+ * requeued for another worker. A script that fails is not rolled back. *value_out (may be NULL) is
+ * the script's result; its bytes are borrowed until the job's next call. A child opens its own
+ * connection.
  *
  * Returns 0, JOBQ_ELEASE if nothing was executed because the lease is lost or the handler was
  * interrupted, JOBQ_EUNSUPPORTED on other stores, JOBQ_EINVAL or a store error. @since 0.1 */
@@ -168,9 +174,10 @@ JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
 /* Interruptions. The worker interrupts a handler with a Unix signal after a timeout (TIMEOUT), or
- * after a hard cancellation or a hard stop (STOP). A hard stop follows a second TERM or INT, or the
- * end of the `drain` period. jobq_job_interrupted returns the reason once, and NONE otherwise; a
- * binding turns it into an exception. It is safe to call at any time.
+ * when the job must end at once (STOP). STOP follows jobq_queue_cancel with `hard`, a second
+ * SIGTERM or SIGINT, or the end of the grace period of a shutdown (the option `drain`).
+ * jobq_job_interrupted returns the reason once, and NONE otherwise; a binding turns it into an
+ * exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
  * worker therefore kills the job's subprocesses and runs no further job in this process. */

@@ -15,13 +15,15 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Some jobs of a queue. At most one field is set; with none, it selects the total of all jobs. */
+/* Selects the jobs of a queue to which a limit or pause applies. At most one field is set. With
+ * none, it selects the whole queue. */
 typedef struct {
-    /* One group, or with "shop:*" each group with that prefix separately. If several limits match
-     * a group, each option comes from the longest match that sets it. */
+    /* The name of a group, or a prefix such as "shop:*". A prefix gives each matching group a
+     * separate limit. If several limits match a group, each option comes from the longest match
+     * that sets it. */
     const char *group;
-    /* A job name, which is compared as by jobq_display_name, a tag, or an argument as in
-     * jobq_filter. A limit covers the total of these jobs, whatever their groups. A job obeys every
+    /* A job name (a "laravel:" or "symfony:" prefix is ignored), a tag, or an argument such as
+     * "user_id=42". All matching jobs share one limit, whatever their groups. A job obeys every
      * pause and limit that matches it. */
     const char *name, *tag, *arg;
 } jobq_selector;
@@ -39,12 +41,12 @@ typedef struct {
  * `ordered` require a group. Jobs that are already running are not affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
- * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix, name, tag or argument) or a store
- * error. @since 0.1 */
+ * starts. Returns 0, JOBQ_EINVAL or a store error. Limiting more than 100 prefixes, names, tags or
+ * arguments of a queue fails with JOBQ_EINVAL. @since 0.1 */
 JOBQ_API int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                               const jobq_conf *options);
-/* The same with an attribution. An unchanged limit keeps the one it has, unless there is a new
- * note. @since 0.1 */
+/* Like jobq_queue_limit, and records who set the limit and why. An unchanged limit keeps its
+ * earlier attribution, unless there is a new note. @since 0.1 */
 JOBQ_API int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                                  const jobq_conf *options, jobq_attribution attribution);
 
@@ -55,36 +57,43 @@ JOBQ_API int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t
 
 /* Keeps the selected jobs from starting for `ttl_ms`, or until they are resumed if that is 0. They
  * use no attempt, and their limits stay. Without a selection, this is jobq_queue_pause. Returns 0,
- * JOBQ_EINVAL (also for a queue's 201st pause) or a store error. @since 0.1 */
+ * JOBQ_EINVAL (also if the queue already has 200 pauses) or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n,
                                    jobq_selector jobs, int64_t ttl_ms);
-/* The same with an attribution. @since 0.1 */
+/* Like jobq_queue_pause_jobs, and records who paused the jobs and why. @since 0.1 */
 JOBQ_API int jobq_queue_pause_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                                  int64_t ttl_ms, jobq_attribution attribution);
 /* Ends that pause. Without a selection, this is jobq_queue_resume. Returns 0, JOBQ_ENOTFOUND if the
- * selection has no pause, JOBQ_EINCOMPLETE if the pause has ended but that of the queue or of a
- * prefix still covers the whole selection, or another error code. @since 0.1 */
+ * selection has no pause, JOBQ_EINCOMPLETE if the pause has ended but all these jobs are still
+ * paused with their queue or their group's prefix, or another error code. @since 0.1 */
 JOBQ_API int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n,
                                     jobq_selector jobs);
 
-/* Pauses a running job's group, or else its name, unless that has a longer pause. The caller then
- * releases the job with the same delay, and that release is not counted. Returns 0 or JOBQ_EINVAL.
- * If the pause cannot be stored, only this job is delayed. @since 0.1 */
+/* Holds back the jobs that are like this running job for `delay_ms`, for example after an API has
+ * answered "429 Too Many Requests". It pauses the job's group or, if it has none, the jobs with its
+ * name. An existing longer pause is kept.
+ *
+ * The caller must then release the job with the same delay. That release is not added to the job's
+ * count of releases. Returns 0 or JOBQ_EINVAL. If the pause cannot be stored, only this job is
+ * delayed. @since 0.1 */
 JOBQ_API int jobq_job_throttle(jobq_job *job, int64_t delay_ms);
 
 /* One limit or pause as it was set. A numeric option that it does not set is 0. */
 typedef struct {
     const char *queue;
     const char *group, *name, *tag, *arg; /* as in jobq_selector */
-    int64_t until_ms; /* the end of a pause, or 0 if it lasts until it is resumed */
-    int64_t concurrency, rate, per_ms, weight;
-    int ordered; /* 1, 0, or -1 if not set */
+    int64_t until_ms;     /* the end of a pause, or 0 if it lasts until it is resumed */
+    int64_t concurrency;  /* how many jobs may run at once */
+    int64_t rate, per_ms; /* at most `rate` jobs start in `per_ms` */
+    int64_t weight;       /* a group's share of the job starts, relative to other groups */
+    int ordered; /* 1 if a group's jobs run one at a time in order, 0 if not, -1 if not set */
     /* How much is in use, as last recorded by a worker. Both are -1 for a prefix, because each
      * matching group is counted separately. */
     int64_t concurrency_used; /* jobs that are running or about to */
     int64_t rate_used;        /* starts in the last `per_ms`, and jobs that are about to start */
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
-     * -1. The queue's own limit also stands for prefixes, names, tags, arguments and pauses. */
+     * -1. The limits of prefixes, names, tags and arguments, and the pauses, share one record with
+     * the queue's own limit. If that is unreadable, only the queue's limit is listed. */
     int unreadable;
     const char *worker; /* only from jobq_queue_paused_workers: an id or a host */
     jobq_attribution attribution;

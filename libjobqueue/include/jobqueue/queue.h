@@ -2,7 +2,8 @@
  *
  * Queue handles and the messages pushed through them.
  *
- * A handle has one connection to a store, which it opens on first use. It is not thread-safe. A
+ * A handle (jobq_queue) gives access to all queues of one store, the database or Redis server that
+ * holds the jobs. It has one connection, which it opens on first use. It is not thread-safe. A
  * forked process may keep using the handle: it opens its own connection and leaves the parent's
  * undisturbed.
  */
@@ -63,16 +64,17 @@ JOBQ_API jobq_writer *jobq_message_payload(jobq_message *m);
 /* Sets an already encoded payload (JOBQ_FORMAT_*), which overrides the writer's output. The bytes
  * are copied now and validated by the push. Returns 0 or an error code. */
 JOBQ_API int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n);
-/* Copies a key and value into the job's context. Both must be UTF-8, keys must be unique, and the
- * whole context is limited to 8192 bytes. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM. */
+/* Copies a key and value into the job's context, a map of strings such as trace ids. Both must be
+ * UTF-8, keys must be unique, and the whole context is limited to 8192 bytes. Returns 0,
+ * JOBQ_EINVAL or JOBQ_ENOMEM. */
 JOBQ_API int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n,
                                       const char *value, size_t value_n);
 /* Returns the message's push options (borrowed). Change them with jobq_conf_set. */
 JOBQ_API jobq_conf *jobq_message_options(jobq_message *m);
 
-/* Sets a Lua script that Redis evaluates atomically with the push. It is encoded like a payload in
- * `format` (JOBQ_FORMAT_*), as a script, [script] or [script, [parameter, ...]], and is copied.
- * The guard passes unless it returns nil, false or 0.
+/* Sets a guard, which is a condition for the push: a Lua script that Redis evaluates atomically
+ * with it. It is encoded like a payload in `format` (JOBQ_FORMAT_*), as a script, [script] or
+ * [script, [parameter, ...]], and is copied. The guard passes unless it returns nil, false or 0.
  *
  * If the guard does not pass, the push stores nothing and fails with JOBQ_EGUARD. On other stores,
  * the push fails with JOBQ_EUNSUPPORTED. Returns 0, JOBQ_EINVAL, JOBQ_EPAYLOAD or JOBQ_ENOMEM.
@@ -122,14 +124,16 @@ JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, siz
 
 /* ---- manual reservation ---------------------------------------------------------------------- */
 
-/* Reserves one job for `lease_ms` (100 to 86400000) and runs any maintenance that is due. `queues`
- * are tried in order; if `count` is 0, the default queue is used.
+/* Reserves one job for `lease_ms` (100 to 86400000) without a worker. It also does the maintenance
+ * that is due, such as making delayed jobs ready. `queues` are tried in order; if `count` is 0, the
+ * default queue is used.
  *
  * Returns 1 if a job was reserved, 0 if none is ready, or an error code. The caller must
  * acknowledge *job_out with jobq_job_settle and free it with jobq_job_free.
  *
  * If another worker's lease has expired, the call can block for up to ten seconds before it
- * requeues that worker's jobs, so that a healthy worker can renew its lease after an outage. */
+ * requeues that worker's jobs. After an outage of the store, this gives a healthy worker time to
+ * renew its lease. */
 JOBQ_API int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count,
                                 int64_t lease_ms, jobq_job **job_out);
 

@@ -35,9 +35,10 @@ typedef enum {
 JOBQ_API int jobq_queue_schedule(jobq_queue *queue, const char *name, size_t n,
                                  jobq_message *message, const jobq_conf *conf);
 
-/* Declares a schedule that has the name of the message's job. The worker copies the arguments,
- * which are as above, and stores the schedule whenever it starts. While it runs, it stores the
- * schedule again if it is missing, or if no live worker declares the stored definition.
+/* Declares a schedule as a part of the worker's code. It is named after the message's job. The
+ * worker copies the arguments, which are as above, and stores the schedule whenever it starts.
+ * While it runs, it stores the schedule again if it is missing, or if the store has another
+ * definition that no live worker declares any more, as after a deployment.
  *
  * A declared schedule pushes jobs only while a worker that declares it is running. It therefore
  * stops by itself when the declaration is removed from the code. Returns 0, or an error code if an
@@ -68,12 +69,14 @@ typedef struct {
     const char *name, *queue, *job;
     const char *cron, *timezone; /* NULL for an interval */
     int64_t every_ms;            /* 0 for a cron expression */
-    const char *missed, *overlap;
-    bool declared; /* by a worker; see jobq_worker_schedule */
+    const char *missed;  /* what is pushed for missed runs: "once" (one job), "skip" or "all" */
+    const char *overlap; /* "allow" or "skip" a run while the previous job is unfinished */
+    bool declared;       /* by a worker; see jobq_worker_schedule */
     bool paused;
     /* NULL, or why a run that is due has not been pushed: "queue_paused", "queue_full",
-     * "not_declared", "unknown_timezone", "moving" or "unreadable". Of an unreadable
-     * schedule, only the name and the queue are known. */
+     * "not_declared" (by any running worker), "unknown_timezone", "moving" (to another queue) or
+     * "unreadable" (its record cannot be decoded). Of an unreadable schedule, only the name and the
+     * queue are known. */
     const char *held;
     int64_t next_run_at_ms; /* 0 while the schedule is paused; in the past if the run is overdue */
     int64_t last_run_at_ms; /* when the last run that pushed a job was due; 0 = none */
@@ -97,8 +100,9 @@ JOBQ_API void jobq_schedules_free(jobq_schedules *schedules);
  * Returns their number, which is 0 for a paused schedule, or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_next_runs(jobq_queue *queue, const char *name, size_t n, int64_t count,
                                   int64_t *runs_out);
-/* Likewise for the runs after `after_ms` of the timing in `conf`, which has schedule scope. This
- * needs no store, and so also serves to validate a timing. @since 0.1 */
+/* Like jobq_queue_next_runs for a schedule that is not stored. It computes the runs after the time
+ * `after_ms` from `cron`, `every` and `timezone` in `conf`, which has schedule scope. This needs no
+ * store, and so also serves to validate these options. @since 0.1 */
 JOBQ_API int jobq_schedule_preview(const jobq_conf *conf, int64_t after_ms, int64_t count,
                                    int64_t *runs_out);
 

@@ -1,20 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable steps (doc/guides/steps.md). Every run of a job starts its handler from the top. A step
- * whose outcome is stored returns that outcome instead of running again. Sleeps, waits for a signal
- * and calls of child jobs are steps too.
+ * Durable steps (doc/guides/steps.md). A step is a named part of a handler whose outcome is stored.
+ * A run is one call of the handler, which always starts from the top. A step whose outcome is
+ * stored returns that outcome instead of running again. Most steps run a function of the
+ * application:
+ *
+ *     jobq_job_step_begin(job, "charge", NULL, &step);
+ *     if (step.state == JOBQ_STEP_RUNNING)
+ *         jobq_job_step_done(job, &step, charge_card());
+ *
+ * The other steps sleep, wait for a signal (a named value that is sent to the job, not a Unix
+ * signal), or "call" child jobs, which means to push them and wait for their results.
  *
  * A step is identified by its name (1 to 128 bytes of UTF-8 without control characters) and its
  * occurrence: how many steps of that name the run has begun before it.
  *
  * To suspend a job is to end its run without using a try, so that it continues later. Once a
  * function has reported JOBQ_STEP_SUSPENDED, the handler should return. The job is then suspended
- * whatever outcome it is settled with, and no further step can begin.
+ * whatever outcome it is settled (acknowledged) with, and no further step can begin.
  *
- * A step can have an undo, which is pending from the step's start. If the job gives up or is
- * cancelled, each further run replays the stored steps up to the newest one whose undo is pending,
- * and runs that undo in the step's place. After the last one, the job is dead. If the handler goes
- * on after the failure of a function, the next run undoes only that step, and the job continues.
+ * A step can have an undo, a function that reverses it, such as a refund for a charge. The undo is
+ * "pending" from the step's start. If the job gives up (see jobq_job_give_up) or is cancelled, its
+ * pending undos run, newest first and one per run. Each such run replays the stored steps until it
+ * reaches that step, and runs the undo in its place. After the last undo, the job is dead. If the
+ * handler instead catches the failure of a step's function and goes on, the next run undoes only
+ * that step, and the job continues.
  *
  * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
  * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
@@ -41,23 +51,26 @@ typedef enum {
     JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` is the error's code */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
     JOBQ_STEP_SUSPENDED, /* the job waits; the handler should return */
-    /* Run the step's undo, and report its checkpoints and its end as those of a RUNNING step. That
-     * end makes the step SUSPENDED, and the undo's result is ignored. */
+    /* Run the step's undo instead of its function. Then call jobq_job_step_done or _failed, as for
+     * a RUNNING step; checkpoints work too. The step becomes SUSPENDED, and the undo's result is
+     * ignored. */
     JOBQ_STEP_UNDO,
     /* The job is being undone, and the step has no outcome to replay. The handler should return,
-     * unless a concurrent branch can still reach the step whose undo is next. */
+     * unless a concurrent branch of it, such as an asyncio task, can still reach the step whose
+     * undo is next. */
     JOBQ_STEP_SKIPPED
 } jobq_step_state;
 
-/* What a step has come to. Pointers are borrowed until the job is settled. */
+/* The state and the outcome of a step. Pointers are borrowed until the job is settled. */
 typedef struct {
     jobq_step_state state;
     size_t handle; /* identifies a running step to the functions below */
     jobq_step_value value;
-    const char *error_class, *error_message; /* for a child job, the class is the reason */
+    const char *error_class, *error_message; /* a child job's class is why it is dead */
     const char *child_id;                    /* NULL unless this is the outcome of a child job */
-    const char *error_where, *error_trace;   /* of a function, or NULL; the first names the step */
-    int64_t failures;                        /* of a function, since its last checkpoint */
+    /* Where the step's function threw, or NULL. `error_where` includes the step's name. */
+    const char *error_where, *error_trace;
+    int64_t failures;       /* of a function, since its last checkpoint */
     jobq_step_value result; /* UNDO: the result of the step's function, if that was stored */
 } jobq_step;
 
@@ -75,12 +88,14 @@ typedef struct {
  * stopping, and otherwise RUNNING. Only the first step of a run reads the stored steps.
  *
  * `options` are handler options or NULL. If set, `tries`, `backoff`, `timeout` and
- * `fail_on_timeout` replace the job's. A run that ends while the step is RUNNING uses one of these
- * tries. The error class is then the run's outcome, such as "timed_out" or "crashed". @since 0.1 */
+ * `fail_on_timeout` replace the job's. If the run ends while the step is still RUNNING, that counts
+ * as a failed try of the step. The error class is then the run's outcome, such as "timed_out" or
+ * "crashed". @since 0.1 */
 JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
                                  jobq_step *step_out);
-/* The same for a step that has an undo. Its start is always stored, and it can also be UNDO. The
- * undo has the same `options`, but counts its own tries. @since 0.1 */
+/* The same for a step that has an undo. Its start is stored before its function runs, so that the
+ * undo is not forgotten after a crash. Its state can also be UNDO. The undo has the same `options`,
+ * but counts its own tries. @since 0.1 */
 JOBQ_API int jobq_job_step_begin_with_undo(jobq_job *job, const char *name,
                                            const jobq_conf *options, jobq_step *step_out);
 
@@ -99,7 +114,8 @@ JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value 
 JOBQ_API int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char *reason);
 /* Stores that the function of a RUNNING step threw. While the step has tries left, it becomes
  * SUSPENDED for its backoff. Otherwise it is FAILED, and the job is suspended without a delay: the
- * handler should return, and compensate when the next run reaches the step. @since 0.1 */
+ * handler should return. The next run finds the step FAILED, and can handle the failure there.
+ * @since 0.1 */
 JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure);
 
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
@@ -115,7 +131,9 @@ JOBQ_API int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size
 typedef struct {
     jobq_message *const *messages;
     size_t count;
-    const void *keys; /* any bytes that identify the child jobs; may be NULL */
+    /* Any bytes that identify the child jobs, to detect that a later run passes others. May be
+     * NULL. */
+    const void *keys;
     size_t keys_size;
     int64_t timeout_ms; /* from when the first run reached the step; -1 = none */
     /* The call can also be UNDO, once all child jobs have ended and if one of them succeeded. */
@@ -130,18 +148,22 @@ typedef struct {
  * another count or keys. @since 0.1 */
 JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call,
                            jobq_step *step_out, jobq_step *children_out);
-/* Reports that the sleep, wait or call `name` is concurrent with the one that suspended the job.
- * Returns JOBQ_EINVAL. The job becomes dead with that error, however it is settled. @since 0.1 */
+/* A job can wait for only one thing at a time. Call this if a concurrent branch begins the sleep,
+ * wait or call `name` after another has suspended the job. It always returns JOBQ_EINVAL. The job
+ * becomes dead with that error, however it is settled. @since 0.1 */
 JOBQ_API int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name);
 /* Returns true once a step of this run was SUSPENDED. @since 0.1 */
 JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 /* Returns false if no earlier run has stored a step. Makes no store call. @since 0.1 */
 JOBQ_API bool jobq_job_may_have_steps(const jobq_job *job);
 
-/* A failure counts as caught once a new step follows it, and a retry then does not reopen it. A
- * handler with concurrent branches calls the first function before its steps, after which this
- * applies only to the FAILED or TIMED_OUT steps that it passes to the second. They make no store
- * call, and may be repeated. @since 0.1 */
+/* These tell the library which failures a handler with concurrent branches has caught. That matters
+ * to a retry of the job, which runs a failed step again only if its failure was not caught.
+ *
+ * Normally, a failure counts as caught as soon as the handler begins a new step. With concurrent
+ * branches, that step may belong to another branch. Such a handler therefore calls
+ * jobq_job_steps_set_concurrent before its steps, and jobq_job_step_caught for each FAILED or
+ * TIMED_OUT step that it has caught. Both make no store call, and may be repeated. @since 0.1 */
 JOBQ_API void jobq_job_steps_set_concurrent(jobq_job *job);
 JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
 
@@ -154,28 +176,36 @@ JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
  * step, wait or call. If the job is then settled so that it would be dead, its pending undos run
  * first. Makes no store call. @since 0.1 */
 JOBQ_API void jobq_job_give_up(jobq_job *job);
-/* The same for a framework that must not report the failure before the undos have run. If some are
- * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns
- * 1. Otherwise, and if the job is being undone already, it returns 0 or an error code. `outcome`
- * sets the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE. @since 0.1 */
+/* Like jobq_job_give_up, for a framework that must not report the failure before the undos have
+ * run. If some are pending, this suspends the job, keeps the error of jobq_job_set_error as the
+ * cause, and returns 1. Otherwise, and if the job is being undone already, it returns 0 or an error
+ * code. `outcome` sets the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE.
+ * @since 0.1 */
 JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
-/* Returns 1 if this run only serves to undo the job, 0 or an error code. @since 0.1 */
+/* Returns 1 if this run only serves to undo the job, 0 if not, or an error code. @since 0.1 */
 JOBQ_API int jobq_job_is_undoing(jobq_job *job);
 
 /* Why a job with undos must fail. The strings are borrowed until it is settled, and never NULL. */
 typedef struct {
-    bool is_undone;     /* all undos have run, and the error is the one that caused them */
-    bool was_dead;      /* it has been dead since the undos were requested, or was at that time */
+    bool is_undone; /* all undos have run, and the error is the one that caused them */
+    /* The job has been dead before: when its undos were requested, or at some time since. */
+    bool was_dead;
     const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
     const char *error_class, *message, *trace;
 } jobq_undo_end;
 
-/* Call this when the handler has returned, or a step has ended its run. Returns 1 if the job must
- * fail: its last undo has run, an undo has failed for good or was not reached, or the handler has
- * returned before a step whose undo is pending. The job then no longer counts as suspended, and
- * becomes dead with that error however it is settled. Otherwise returns 0 or an error code; the job
- * is then suspended if a caught failure is still to be undone. It may be repeated, and makes no
- * store call for a job without steps. @since 0.1 */
+/* Finds out whether the job must now fail because of its undos. Call it when the handler has
+ * returned, or a step has ended the run. It returns 1 and fills *end_out in these cases:
+ *
+ *     the last undo has run
+ *     an undo has failed for good, or the run did not reach it
+ *     the handler has returned before reaching a step whose undo is pending
+ *
+ * The job then no longer counts as suspended, and becomes dead with that error however it is
+ * settled. Otherwise the function returns 0 or an error code. If a step whose failure was caught
+ * has yet to be undone, it also suspends the job, so that the next run does that.
+ *
+ * The call may be repeated, and makes no store call for a job without steps. @since 0.1 */
 JOBQ_API int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
@@ -192,9 +222,10 @@ enum { JOBQ_SIGNAL_JOB_ENDED = 1 };
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
                                jobq_step_value value, const char *key);
 
-/* Like jobq_queue_retry_dead_ids, which it equals if `step` is NULL. Otherwise `n` must be 1, and
- * that step runs again with those that began after it had ended. A repeated name needs its number
- * from 1, as in "send #2". Returns JOBQ_EINVAL if the job has no such step. @since 0.1 */
+/* Retries a dead job so that `step` runs again, along with the steps that began after it had ended.
+ * `n` must be 1. If several steps have the name, add a number: "send #2" is the second. If `step`
+ * is NULL, this is jobq_queue_retry_dead_ids. Returns JOBQ_EINVAL if the job has no such step.
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                             const char *step, unsigned flags, int *results);
 
@@ -219,7 +250,7 @@ typedef struct {
     const char *flow_id;   /* the flow whose members are a call's child jobs, or NULL */
     const char *signals;   /* of a wait: the names it awaits, joined by ", ", or the one it took */
     bool has_pending_undo; /* its undo has neither succeeded nor been ended by a commit */
-    char key[JOBQ_STEP_KEY_SIZE]; /* of a function or undo; otherwise empty */
+    char key[JOBQ_STEP_KEY_SIZE]; /* the idempotency key of a function or undo, or "" */
 } jobq_step_info;
 
 /* Calls `visit` for each stored step of the job, in the order in which they began. The argument is

@@ -23,8 +23,9 @@ typedef struct jobq_worker jobq_worker;
 JOBQ_API int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out);
 JOBQ_API void jobq_worker_free(jobq_worker *worker);
 
-/* Registers a handler for a job name and version (1 to 2147483647). `conf` has handler scope, may
- * be NULL and is copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has
+/* Declares that the worker handles the jobs with this name and payload version (1 to 2147483647).
+ * The function that runs them is passed to jobq_worker_run. `conf` has handler scope, may be NULL
+ * and is copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has
  * started. */
 JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t version,
                                 const jobq_conf *conf);
@@ -32,9 +33,9 @@ JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n,
  * with no registered handler. */
 JOBQ_API void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver);
 
-/* Sends the worker's log to `fd` in the format of output=jobs, unless the command line sets
- * `output`. The descriptor is duplicated and the caller still owns `fd`. Writes do not block the
- * worker. Pass -1 to restore the configured output.
+/* Sends the worker's log to `fd` with a line for each job (as with the option output=jobs), unless
+ * the command line sets `output`. The descriptor is duplicated and the caller still owns `fd`.
+ * Writes do not block the worker. Pass -1 to restore the configured output.
  *
  * Returns JOBQ_EINVAL if the worker is running or `fd` is not open for writing. @since 0.1 */
 JOBQ_API int jobq_worker_set_output_fd(jobq_worker *worker, int fd);
@@ -73,7 +74,8 @@ enum { JOBQ_EXIT_INTERRUPTED = 13, JOBQ_EXIT_SIGINT = 130 };
 
 /* Runs the worker on `queues`, or on the default queue if `count` is 0. The handler returns a
  * JOBQ_OUTCOME_* outcome, or a negative code to fail the attempt with jobq_error_last. A released
- * job is ready again immediately. The return value is ignored if the handler has settled the job.
+ * job is ready again immediately. The return value is ignored if the handler has already recorded
+ * an outcome with jobq_job_settle.
  *
  * Returns the exit code, or an error code if the worker could not start. Does not return in a
  * child. */
@@ -82,8 +84,9 @@ JOBQ_API int jobq_worker_run(jobq_worker *worker, const char *const *queues, siz
                              jobq_handler handler, void *user_data);
 
 /* Masks the passwords of DSNs in the command line that `ps` shows. This overwrites the strings of
- * main's argv, so copy them first. preload=false and --reload still execute the original command
- * line. Does nothing without /proc. Not thread-safe. @since 0.1 */
+ * main's argv, so copy them first. A worker that executes its own command line again (preload=false
+ * or --reload) still uses the unmasked one. Does nothing without /proc. Not thread-safe.
+ * @since 0.1 */
 JOBQ_API void jobq_mask_process_title(void);
 
 JOBQ_END_DECLS

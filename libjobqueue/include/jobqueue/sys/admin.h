@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The administrative methods of the bindings' Queue classes, as operations that take their
- * arguments as data and return a document. A binding only converts values in both directions.
+ * arguments as data and return a document, a JSON-like tree of values. A binding only converts
+ * values in both directions.
  *
  * An operation has the name of its method in snake_case, and the method's parameters in the same
  * order. api/operations/operations.c has the table.
@@ -19,12 +20,13 @@ JOBQ_BEGIN_DECLS
 /* A copy of one value, which may be a list or a map. It does not depend on the queue handle. */
 typedef struct jobq_document jobq_document;
 
-/* Returns the value (borrowed). If it is a list or a map, the array continues with its contents. */
+/* Returns the document as a flat array of fields (borrowed). The first is the value itself. If that
+ * is a list or a map, its contents follow, up to the matching end marker (fields.h). */
 JOBQ_API const jobq_field *jobq_document_fields(const jobq_document *document);
 /* Frees a document, which may be NULL. */
 JOBQ_API void jobq_document_free(jobq_document *document);
-/* Describes a job as a JOBQ_RECORD_JOB. See jobq_info_data_fields for `payload_error`. Returns NULL
- * if out of memory. @since 0.1 */
+/* Describes a job as a JOBQ_RECORD_JOB. If `payload_error` is not NULL, the document has that
+ * message instead of the payload. Returns NULL if out of memory. @since 0.1 */
 JOBQ_API jobq_document *jobq_info_document(const jobq_info *info, const char *payload_error);
 
 /* ---- operations ------------------------------------------------------------------------------ */
@@ -38,7 +40,7 @@ typedef enum {
     JOBQ_ARGUMENT_IDS,       /* `ids` and `id_count`; the methods also accept a single id */
     JOBQ_ARGUMENT_BOOL,      /* `integer` is 0 or 1; never coerced, because "no" would be true */
     JOBQ_ARGUMENT_INT,       /* `integer` */
-    JOBQ_ARGUMENT_EXACT_INT, /* `integer`; never coerced, because 0.9 would mean "unlimited" */
+    JOBQ_ARGUMENT_EXACT_INT, /* `integer`; never coerced: 0.9 would become 0 (unlimited) */
     JOBQ_ARGUMENT_DURATION,  /* `integer`: milliseconds; the methods take seconds */
     JOBQ_ARGUMENT_OPTIONS    /* `options`, with the scope JOBQ_SCOPE_LIMIT */
 } jobq_argument_type;
@@ -47,14 +49,14 @@ typedef struct {
     const char *name; /* in snake_case, for error messages */
     jobq_argument_type type;
     bool is_nullable;
-    int64_t default_integer;
+    int64_t default_integer; /* the `integer` of an argument that is not set */
 } jobq_parameter;
 
 /* An argument, whose pointers are borrowed. One that is omitted or null is all zeros. */
 typedef struct {
     bool is_set;
-    const char *string; /* terminated */
-    size_t length;      /* of `string`; required for the types STRING and ID */
+    const char *string; /* NUL-terminated */
+    size_t length;      /* of `string`; required for the types STRING and ANY_ID */
     int64_t integer;
     const char *const *ids;
     size_t id_count;
@@ -85,25 +87,32 @@ JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *que
  * framework stores in its payload and pushes later, such as the rest of a chain. */
 typedef struct jobq_embedded_jobs jobq_embedded_jobs;
 
-/* Describes one of them by its name, payload, tags and group. It inherits the tags and arguments of
- * the job that contains it, unless it has the context entry "$origin". If that job is dead and
- * matches, the message's id, if any, is passed to `erase`, because its record may have the error.
+/* Reports one embedded job, so that the erasure can compare it with its filter. `message` has its
+ * name, payload, tags and group.
+ *
+ * The embedded job inherits the tags and arguments of the outer job, unless its context has the
+ * entry "$origin", which names the job that it derives from. If the outer job is dead and matches,
+ * the message's id, if any, is passed to `erase` below, because the framework may have stored the
+ * outer job's error under that id.
  *
  * The message may be changed, and the caller frees it. An invalid one makes the erasure fail.
  * @since 0.1 */
 JOBQ_API void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message);
 
-/* Extends an erasure (see jobq_queue_apply) to what only a framework can reach. */
+/* Callbacks that extend an erasure (see jobq_queue_apply) to a framework's own records, such as
+ * Laravel's failed_jobs table or Celery's results. */
 typedef struct {
-    const char *framework; /* as in the operation note_external_records; borrowed */
+    const char *framework; /* the framework's name; borrowed */
     /* Deletes or only counts the records that match the filter's queue, name, tag, arg, group and
      * search, or that belong to one of the erased jobs in `ids`, and returns their number. If some
      * may remain, it says why in `problem`. It is called in the thread of the erasure, and may use
      * the queue handle. */
     int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Called in the same way, possibly several times, for each job whose context entry "$eraser" is
-     * `framework`. The job stays if this is NULL or reports a problem. */
+    /* Calls jobq_embedded_jobs_add for each job that is embedded in `job`. A framework asks for
+     * this by pushing the job with its name in the context entry "$eraser". It is called in the
+     * same thread as `erase`, possibly several times for a job. The job is not deleted if this is
+     * NULL or reports a problem. */
     void (*list_embedded)(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
                           char problem[JOBQ_SKIP_REASON_SIZE]);
     /* Optional. Called after such a job was deleted while it waited, or before its failure hook
@@ -114,6 +123,8 @@ typedef struct {
 
 /* Replaces the handle's eraser with a copy of `eraser`, which may be NULL. @since 0.1 */
 JOBQ_API void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser);
+
+/* ---- diagnostics ----------------------------------------------------------------------------- */
 
 /* Like jobq_queue_doctor, for a caller that has counted the queues recently. `get_stats` fills the
  * JOBQ_STATS values of a queue, or returns false to have it counted. It may be NULL. @since 0.1 */

@@ -20,12 +20,14 @@ JOBQ_BEGIN_DECLS
 JOBQ_API int jobq_conf_check(jobq_conf *conf, const char *name);
 /* Changes the JOBQ_STYLE_* of the option names that are given from now on. @since 0.1 */
 JOBQ_API void jobq_conf_set_style(jobq_conf *conf, int style);
-/* Sets an option to a value of a binding's language. Unlike the functions of conf.h it checks the
- * type, so that "no" is not taken as a bool. A numeric option accepts a string only if it is a
- * keyword such as "auto", or with `numeric_strings`. A string must be followed by a NUL.
+/* Sets an option to a PHP or Python value, which the binding describes as a jobq_token (payload.h).
+ * Unlike the functions of conf.h it checks the type, so that "no" is not taken as a bool. A numeric
+ * option accepts a string only if it is a keyword such as "auto", or with `numeric_strings`. A
+ * string must be followed by a NUL.
  *
- * JOBQ_NIL keeps the default. After JOBQ_LIST, pass each element to jobq_conf_add_value. Pass
- * JOBQ_MAP, which no option accepts, for a value of any other type.
+ * The kind JOBQ_NIL keeps the default. After a JOBQ_LIST, pass each element to jobq_conf_add_value.
+ * For a value that fits no kind, such as an object, pass JOBQ_MAP. No option accepts that, so it
+ * produces the type error.
  *
  * Both return what jobq_conf_set returns. If the type is wrong, *expected_out is a static
  * description of the right one ("a number") for the binding's own error. Otherwise it is NULL.
@@ -80,24 +82,28 @@ JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
  * jobq_queue_select. Returns 0 or an error of jobq_queue_new. @since 0.1 */
 JOBQ_API int jobq_queue_use_memory(jobq_queue *queue, bool enable);
 
-/* A position in the store's sequence of restart requests. A worker has the mark of its creation and
- * obeys the requests after it. Both numbers are -1 if the mark is unknown. */
+/* A snapshot of the store's counters, by which a worker tells new restart requests from old ones. A
+ * worker reads the mark when it is created, and obeys only later requests. Both numbers are -1 if
+ * the mark is unknown. */
 typedef struct {
-    int64_t generation, control_version;
+    int64_t generation;      /* grows with each request to restart all workers */
+    int64_t control_version; /* changes with each pause, resume, restart and cancellation */
 } jobq_restart_mark;
 /* Returns the current mark, or the unknown mark if the store is unavailable. @since 0.1 */
 JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-/* Makes the flow validate its members and callbacks without changing the store. A dry run and
- * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
- * database transaction. Has no effect after the first member. @since 0.1 */
+/* Makes a flow (a chain, batch or graph) validate its member jobs and callbacks without changing
+ * the store. A dry run and jobq_flow_set_id let a caller report errors and the id at once, but
+ * store the flow after its own database transaction. Has no effect after the first member.
+ * @since 0.1 */
 JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
 /* Gives the flow the id of a dry run with the same members. Use each id only once. Returns 0, or
  * JOBQ_EINVAL if `id` is not a flow id or a member was already added. @since 0.1 */
 JOBQ_API int jobq_flow_set_id(jobq_flow *flow, const char *id);
-/* Keeps a copy of each member that is added from now on, for jobq_flow_next_stored. @since 0.1 */
+/* Keeps a copy of each member that is added from now on, so that the binding can fire job.pushed
+ * for it once it is stored. @since 0.1 */
 JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
 /* Returns the next tracked member that has been stored, or NULL. Call it until it returns NULL
  * after each jobq_flow_add and after the commit. The result describes the member as it was added;
@@ -113,15 +119,17 @@ JOBQ_API int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, 
 
 /* ---- secrets --------------------------------------------------------------------------------- */
 
-/* Reports that a secret was revealed. From now on, "***" replaces it in the error messages, stack
- * traces and logs of all attempts that are running in this process. The bytes are copied.
- * Thread-safe. Returns 0 or JOBQ_ENOMEM. @since 0.1 */
+/* Registers the plaintext of a secret that the application has just decrypted. From now on, "***"
+ * replaces it in the error messages, stack traces and logs of all attempts that are running in this
+ * process. The bytes are copied. Thread-safe. Returns 0 or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_secret_register(const char *plaintext, size_t n);
-/* Masks those secrets in text that the caller stores or truncates itself. Returns `text`, also if
- * `job` is NULL, or a NUL-terminated copy that lives as long as the job. @since 0.1 */
+/* Masks those secrets in text that the caller stores or truncates itself. Returns a NUL-terminated
+ * copy that lives as long as the job, or `text` itself if there is nothing to mask or `job` is
+ * NULL. @since 0.1 */
 JOBQ_API jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text);
-/* Like jobq_secret_register, for a string in the job's hidden arguments. Ignores one of less than 4
- * or more than 8192 bytes. Returns false if `job` is NULL or takes no more values. @since 0.1 */
+/* Like jobq_secret_register, for a string in those arguments of the job that are marked as
+ * sensitive. Ignores one of less than 4 or more than 8192 bytes. Returns false if `job` is NULL or
+ * already has 256 such values, or if out of memory. @since 0.1 */
 JOBQ_API bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value);
 /* Makes jobq_job_mask_message return "(hidden)" for the rest of the attempt. `job` may be NULL.
  * @since 0.1 */

@@ -11,6 +11,7 @@
 
 JOBQ_BEGIN_DECLS
 
+/* One row of a breakdown, for example: 120 jobs have the tag "import". */
 typedef struct {
     /* One of these, in the order in which a breakdown has them:
      *
@@ -20,8 +21,8 @@ typedef struct {
      *     arg     "NAME=VALUE", for strings and integers
      *     tag
      *     group
-     *     worker  the host of JOBQ_INFO_WORKER
-     *     error   the jobq_info_failure_key of a job that has an error */
+     *     worker  the host of the worker that runs the job, or that ran it last
+     *     error   a hash that similar errors share (jobq_info_failure_key) */
     const char *field;
     const char *value;
     const char *text;    /* for an error, one job's "CLASS: MESSAGE (NAME)"; otherwise the value */
@@ -35,15 +36,16 @@ typedef struct {
 } jobq_breakdown;
 
 typedef struct {
-    int64_t max_jobs; /* the memory is proportional to this */
-    /* Keep this many values of each field, but all states and the name with the most bytes. */
+    int64_t max_jobs; /* count at most this many jobs; memory use is proportional to it */
+    /* Keep only this many of the most common values of each field. All states are kept anyway, and
+     * so is the job name with the most bytes. */
     size_t max_values;
     bool hide_payloads; /* leave out the arguments and the messages of errors */
 } jobq_breakdown_options;
 
-/* Counts the next jobs of a scan. jobq_scan_finish then reports any store error, and where to
- * continue. Returns NULL if out of memory. The result does not depend on the scan, and must be
- * freed with jobq_breakdown_free. @since 0.1 */
+/* Reads and counts up to `max_jobs` jobs from a scan, the iterator of filter.h. jobq_scan_finish
+ * then reports any store error, and where to continue. Returns NULL if out of memory. The result
+ * does not depend on the scan, and must be freed with jobq_breakdown_free. @since 0.1 */
 JOBQ_API jobq_breakdown *jobq_scan_breakdown(jobq_scan *scan,
                                              const jobq_breakdown_options *options);
 /* Accepts NULL. */

@@ -15,19 +15,23 @@ typedef struct {
     size_t size;
     const char *program; /* program name in usage messages, such as "jobqueue" */
     void *user_data;
-    /* `source_option` names the option from which `work` loads the application ("bootstrap",
-     * "exec"). `source_placeholder` ("FILE") and `source_help` describe it in the help.
+    /* `source_option` is the name of the option that tells the `work` command where the application
+     * is, such as "bootstrap" for --bootstrap=FILE. `source_placeholder` ("FILE") and `source_help`
+     * describe it in the help.
      *
      * Set `ready_worker` instead if the application has already created a worker. That worker has
      * its own queue handle, so --dsn is a usage error. `work CONNECTION` points the handle at the
      * named connection with jobq_queue_select. */
     const char *source_option, *source_placeholder, *source_help;
     jobq_worker *ready_worker;
-    /* Loads the application that `source` names, before `work` is called. NULL if `work` does that
-     * itself. `dsn` may be NULL; otherwise make it the default of the application's queues, because
-     * a worker of another store is a usage error. The worker obeys the restart requests that are
-     * made while it loads. Returns 0 after setting *worker_out, and otherwise what `work` does.
-     * `forget` also calls it, to use the queue handle of that worker. */
+    /* Loads the application that `source` names, before the callback `work` is called. NULL if that
+     * callback does the loading. The command `forget`, which deletes jobs, also calls it to get the
+     * application's queue handle.
+     *
+     * If `dsn` is not NULL, make it the default of the application's queues, because a worker of
+     * another store is a usage error. A restart that is requested during the loading is not missed.
+     *
+     * Returns 0 after setting *worker_out, and otherwise an exit code or a negative error code. */
     int (*load)(void *user_data, const char *source, const char *dsn, jobq_worker **worker_out);
     /* Implements the `work` command; NULL if the program has none. `source` is the value of
      * `source_option`, and `overrides` contains the worker options from the command line. `source`
@@ -37,8 +41,9 @@ typedef struct {
                 size_t count, const jobq_conf *overrides);
     /* An extra line for --version, such as "php 8.2.33". May be NULL. */
     const char *runtime;
-    /* For a framework's command: `work --max-jobs` and `--max-time` apply to each child, with
-     * recycle_scope=pool. Requires `ready_worker`. */
+    /* Makes `work --max-jobs` and `--max-time` count for each child process separately, as a
+     * framework's own command does. The worker still stops when a child reaches the limit. Requires
+     * `ready_worker`. */
     bool limits_per_child;
 } jobq_console;
 

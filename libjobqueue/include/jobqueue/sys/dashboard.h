@@ -11,7 +11,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* No string but `user` may be NULL. */
+/* An HTTP request. Of its strings, only `user` may be NULL. */
 typedef struct {
     const char *method;
     /* The percent-encoded path below base_path, and the query string, as in "/api/jobs?limit=5".
@@ -20,10 +20,10 @@ typedef struct {
     const char *base_path; /* the URL path of the dashboard's page, such as "/admin/jobs" */
     /* The page sends this header with each POST request, unless the name is empty. */
     const char *csrf_header, *csrf_token;
-    bool read_only, hide_payloads; /* as in jobq_server_options */
+    bool read_only, hide_payloads; /* reject all changes; never send the data in jobs */
     const void *body;              /* of the request; may be NULL if the length is 0 */
     size_t body_length;
-    const char *user; /* who is signed in, for jobq_attribution; NULL or "" if nobody is */
+    const char *user; /* who is signed in, or NULL or ""; stored with pauses and limits */
 } jobq_dashboard_request;
 
 #define JOBQ_DASHBOARD_MAX_HEADERS 12
@@ -43,16 +43,17 @@ typedef struct {
  * an error reply. Returns 0, after which the caller must call jobq_dashboard_reply_free, or
  * JOBQ_ENOMEM.
  *
- * The counts of all queues are kept with the queue's connection between requests. A request stops
- * counting further queues after a second, and the next request continues. @since 0.1 */
+ * Counting the jobs of many queues is slow, so the counts are cached with the handle's connection.
+ * A request spends about a second on counting at most, and the next request continues with the
+ * remaining queues. @since 0.1 */
 JOBQ_API int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *request,
                                    jobq_dashboard_reply *reply_out);
 JOBQ_API void jobq_dashboard_reply_free(jobq_dashboard_reply *reply);
 
-/* For a dashboard that needs no login in development. Call it for each header of a request, and
- * with `header` NULL for the address of the connection's peer. Returns 0, or JOBQ_EINVAL if the
- * value shows that the request is not local (rule X7 in doc/reference/behaviour.md). Thread-safe.
- * @since 0.1 */
+/* Checks that a request comes from this machine, for a dashboard that needs no login in
+ * development. Call it for each header of a request, and with `header` NULL for the address of the
+ * connection's peer. Returns 0, or JOBQ_EINVAL if the value shows that the request is not local
+ * (rule X7 in doc/reference/behaviour.md). Thread-safe. @since 0.1 */
 JOBQ_API int jobq_dashboard_check_local(const char *header, const char *value);
 
 JOBQ_END_DECLS

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker events for a binding's listeners.
+ * The events that a PHP or Python application can listen to. A "child" is a process of the worker
+ * that runs handlers.
  *
  * The binding itself emits worker.starting, worker.stopping, child.*, job.processing,
- * job.processed, job.released, job.suspended, job.exception and (on JOBQ_STEP_HOOK) job.failed.
- * jobq_worker_next delivers the following events, in order and at most once:
+ * job.processed, job.released, job.suspended, job.exception and job.failed. The library detects the
+ * following events, and jobq_worker_next delivers them in order and at most once. The table shows
+ * whether an event has a job, and its data fields:
  *
  *     event             job   data
  *     looping           -     none; before each job, and while idle at the interval of the
@@ -21,8 +23,9 @@
  *     queue.long_wait   -     wait; see jobq_event_queue
  *     worker.scaled     -     processes (the new number of children), message
  *
- * delay, duration, retry, downtime and wait are in seconds; attempt and failures are counts. Fields
- * with unknown values are omitted. A job whose process died also has location and trace.
+ * delay, duration, retry, downtime and wait are in seconds; attempt and failures are counts. An
+ * event has `delay` if the job will be retried, and `reason` if it is dead. Fields with unknown
+ * values are omitted. A job whose process died also has location and trace.
  */
 #ifndef JOBQUEUE_SYS_EVENTS_H
 #define JOBQUEUE_SYS_EVENTS_H
@@ -31,8 +34,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: event name, process that emits the event. "run" is the process that started the worker,
- * and a "child" runs handlers. A failure hook is a dead job's `failed` callback. */
+/* Columns: event name, process that emits the event. "run" is the process that called the worker's
+ * run(). A failure hook is a dead job's `failed` callback. */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \
@@ -62,13 +65,13 @@ typedef struct jobq_event jobq_event;
 
 /* Returns the name of the i-th event, or NULL if `i` is out of range. @since 0.1 */
 JOBQ_API const char *jobq_event_list(size_t i);
-/* Returns 0 if `name` is an event of a Queue (the producer) or, without `of_queue`, of a Worker.
- * Otherwise returns JOBQ_EINVAL, with a suggestion in the message. @since 0.1 */
+/* Validates the event name of a listener. `of_queue` is true for a listener on a Queue, and false
+ * for one on a Worker. Returns 0, or JOBQ_EINVAL with a suggestion in the message. @since 0.1 */
 JOBQ_API int jobq_event_check(const char *name, bool of_queue);
 /* Returns the event's name (borrowed), such as "job.retrying". */
 JOBQ_API const char *jobq_event_name(const jobq_event *event);
 /* Returns the event's job, or NULL. The job includes its payload but is read-only. It is borrowed
- * until the worker's next step. */
+ * until the next call of jobq_worker_next or jobq_worker_poll. */
 JOBQ_API jobq_job *jobq_event_job(const jobq_event *event);
 /* Returns the queue of a job.* or queue.* event (borrowed), or NULL for other events. `n_out` (may
  * be NULL) receives its length. @since 0.1 */

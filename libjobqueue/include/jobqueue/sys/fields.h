@@ -3,6 +3,11 @@
  * Enumerates the fields of jobs, workers and other records. Language bindings and the command
  * line's JSON output use it, so that they all expose the same names and units.
  *
+ * Each function calls a visitor once for every field. Markers enclose the contents of lists and
+ * maps, so {"id": "a", "tags": ["x"]} arrives as:
+ *
+ *     STRING id="a", LIST tags, STRING "x", LIST_END
+ *
  * These functions cannot fail.
  */
 #ifndef JOBQUEUE_SYS_FIELDS_H
@@ -16,16 +21,19 @@
 
 JOBQ_BEGIN_DECLS
 
+/* The comments name the members of jobq_field that hold the value. */
 typedef enum {
-    JOBQ_FIELD_NULL,     /* the field is not set */
-    JOBQ_FIELD_BOOL,     /* `integer` is 0 or 1 */
-    JOBQ_FIELD_INT,      /* `integer` */
-    JOBQ_FIELD_LIMIT,    /* `integer`, where 0 means unlimited */
-    JOBQ_FIELD_TIME,     /* `integer`: milliseconds since the Unix epoch */
-    JOBQ_FIELD_REAL,     /* `real`; durations are in seconds */
-    JOBQ_FIELD_STRING,   /* `string` and `length`; may be invalid UTF-8 */
-    JOBQ_FIELD_STATE,    /* `integer` is a jobq_state, and `string` and `length` are its name */
-    JOBQ_FIELD_VALUE,    /* the application's data, still encoded; see jobq_field */
+    JOBQ_FIELD_NULL,   /* the field is not set */
+    JOBQ_FIELD_BOOL,   /* `integer` is 0 or 1 */
+    JOBQ_FIELD_INT,    /* `integer` */
+    JOBQ_FIELD_LIMIT,  /* `integer`, where 0 means unlimited */
+    JOBQ_FIELD_TIME,   /* `integer`: milliseconds since the Unix epoch */
+    JOBQ_FIELD_REAL,   /* `real`; durations are in seconds */
+    JOBQ_FIELD_STRING, /* `string` and `length`; may be invalid UTF-8 */
+    JOBQ_FIELD_STATE,  /* `integer` is a jobq_state, and `string` and `length` are its name */
+    /* The application's data, such as a payload, still encoded. It has `length` bytes at `string`,
+     * and `integer` is its JOBQ_FORMAT_*. It is null if `string` is NULL. */
+    JOBQ_FIELD_VALUE,
     JOBQ_FIELD_LIST,     /* unnamed fields follow, up to the matching JOBQ_FIELD_LIST_END */
     JOBQ_FIELD_LIST_END, /* has no name or value */
     JOBQ_FIELD_MAP,      /* named fields follow, up to the matching JOBQ_FIELD_MAP_END */
@@ -34,8 +42,8 @@ typedef enum {
 
 /* What a JOBQ_FIELD_MAP describes, in its `integer`. The bindings have classes for some records. */
 typedef enum {
-    JOBQ_RECORD_PLAIN,
-    JOBQ_RECORD_DATA, /* its names are the application's, and must not be converted to camelCase */
+    JOBQ_RECORD_PLAIN, /* an ordinary map */
+    JOBQ_RECORD_DATA,  /* its names are the application's, and must not be converted to camelCase */
     JOBQ_RECORD_JOB,
     JOBQ_RECORD_STATS,
     JOBQ_RECORD_FLOW,
@@ -50,10 +58,10 @@ typedef struct {
     double real;
     const char *string;
     size_t length;
-    /* A JOBQ_FIELD_VALUE has `length` bytes at `string` in the JOBQ_FORMAT_* `integer`, and is null
-     * if `string` is NULL. `error_name` is static and names a second field: `error` if that is set,
-     * or why the value cannot be decoded, or null. Without that name, an undecodable value makes
-     * the whole conversion fail. */
+    /* Only for a JOBQ_FIELD_VALUE, which the visitor may be unable to decode. If `error_name` is
+     * set (a static string such as "result_error"), the visitor outputs a second field of that
+     * name. It contains `error` if that is set, or else the decoding error, or else null. If
+     * `error_name` is NULL, an undecodable value makes the whole conversion fail. */
     const char *error_name, *error;
 } jobq_field;
 
@@ -72,11 +80,12 @@ JOBQ_API void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *
 JOBQ_API void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
                                     const jobq_field_visitor *visitor);
 
-/* Likewise for display, with the payload of jobq_info_visible_body. @since 0.1 */
+/* Likewise for display, with the payload's sensitive values hidden. @since 0.1 */
 JOBQ_API void jobq_info_visible_data_fields(const jobq_info *info,
                                             const jobq_field_visitor *visitor);
 
-/* Visits a step's fields. `value_error_name` is the `error_name` of its value. @since 0.1 */
+/* Visits the fields of a job's durable step (steps.h). `value_error_name` is the `error_name` of
+ * its value. @since 0.1 */
 JOBQ_API void jobq_step_fields(const jobq_step_info *step, const char *value_error_name,
                                const jobq_field_visitor *visitor);
 
@@ -92,7 +101,8 @@ JOBQ_API void jobq_metrics_fields(const jobq_metrics *list, size_t count,
 /* Visits the fields of a worker. @since 0.1 */
 JOBQ_API void jobq_worker_fields(const jobq_worker_info *worker, const jobq_field_visitor *visitor);
 
-/* Visits the fields of a finding. `severity` is the severity's name. @since 0.1 */
+/* Visits the fields of a finding of jobq_queue_doctor. `severity` is the severity's name.
+ * @since 0.1 */
 JOBQ_API void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *visitor);
 
 /* Visits the fields of a flow's status, and `progress`: the percentage of members that are

@@ -32,8 +32,9 @@ JOBQ_API void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_q
  * jobq_connection_cache_acquire. A full cache closes its least recently used one. @since 0.1 */
 JOBQ_API void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue);
 
-/* Attaches data to the handle's connection, with which it passes to later handles. `destroy` is
- * called when the connection is freed. This is for jobq_dashboard_handle, which calls it once. */
+/* Attaches data to the handle's connection, so that a later handle that reuses the connection finds
+ * it. `destroy` is called when the connection is freed. Call it only once for a connection. The
+ * dashboard uses it to keep its job counts between requests. */
 JOBQ_API void jobq_queue_attach(jobq_queue *queue, void *data, void (*destroy)(void *data));
 /* Returns the attached data, or NULL. */
 JOBQ_API void *jobq_queue_attachment(const jobq_queue *queue);

@@ -3,8 +3,10 @@
  * Runs a finished job again as a new job, and retries a job with edited arguments. See "Reruns" and
  * "Edited arguments" in doc/reference/behaviour.md.
  *
- * The functions take a job from jobq_queue_find_recent. A refusal is JOBQ_EUNSUPPORTED, and its
- * message has the reason and the remedy. Like its queue handle, a job belongs to one thread.
+ * The functions take a job from jobq_queue_find_recent. Some jobs cannot be rerun or edited, for
+ * example because their payload was not kept. The functions then return a "refusal":
+ * JOBQ_EUNSUPPORTED, with a message that has the reason and the remedy. Like its queue handle, a
+ * job belongs to one thread.
  */
 #ifndef JOBQUEUE_SYS_RERUN_H
 #define JOBQUEUE_SYS_RERUN_H
@@ -13,9 +15,10 @@
 
 JOBQ_BEGIN_DECLS
 
-/* New values for a job's arguments. All zeros changes nothing. */
+/* New values for a job's arguments. A zeroed struct changes nothing. */
 typedef struct {
-    /* "NAME=VALUE" keeps the argument's type, and "NAME:=JSON" gives it that of the JSON. */
+    /* Each is "NAME=VALUE", which converts the value to the argument's current type, or
+     * "NAME:=JSON", which can also change the type, as in "limit:=null". */
     const char *const *assignments;
     size_t assignment_count;
     /* NULL, or an edited result of jobq_info_editable_arguments. */
@@ -26,7 +29,8 @@ typedef struct {
 /* Returns the id of the job of which this one is a rerun (borrowed, not NUL-terminated), or NULL.
  * @since 0.1 */
 JOBQ_API const char *jobq_info_rerun_of(const jobq_info *job, size_t *n_out);
-/* Returns 0, or the refusal that a rerun would meet, except for that of a unique key. @since 0.1 */
+/* Checks whether the job can be rerun, and returns 0 or a refusal. It does not check whether
+ * another job holds the job's unique key. @since 0.1 */
 JOBQ_API int jobq_info_check_rerun(const jobq_info *job);
 /* Gets the arguments that can be edited as a JSON object, whatever the job's state. Free *json_out
  * with jobq_text_free. Returns 0, a refusal or JOBQ_ENOMEM. @since 0.1 */

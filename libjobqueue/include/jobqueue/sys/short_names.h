@@ -15,11 +15,12 @@ JOBQ_BEGIN_DECLS
 
 /* What the name is for, which decides where it is looked up. */
 typedef enum {
-    /* Among the live workers' handlers, the last day's metrics, the pauses and limits, and the
-     * first 1000 jobs of each queue and state. Without a match there, among all jobs. */
+    /* To list jobs. A quick search covers the live workers' handlers, the last day's metrics, the
+     * pauses and limits, and the first 1000 jobs of each queue and state. If it finds nothing, a
+     * full scan of all jobs follows. */
     JOBQ_NAME_FOR_LIST,
-    JOBQ_NAME_FOR_ACTION,       /* likewise, but always among all jobs */
-    JOBQ_NAME_FOR_NEW_RULE,     /* a pause or limit: as for a list, but the name must be found */
+    JOBQ_NAME_FOR_ACTION,       /* to change jobs: the full scan always follows */
+    JOBQ_NAME_FOR_NEW_RULE,     /* to add a pause or limit: as for a list, but it must be found */
     JOBQ_NAME_FOR_RESUME,       /* among the pauses */
     JOBQ_NAME_FOR_LIMIT_REMOVAL /* among the limits */
 } jobq_name_use;
@@ -28,12 +29,13 @@ typedef struct {
     const char *name;
     const char *queue; /* whose jobs, pauses and limits are read; NULL for all */
     jobq_name_use use;
-    int64_t budget_ms; /* for each of the two scans of jobs; 0 = no limit */
+    int64_t budget_ms; /* the time for the quick scan, and again for the full one; 0 = no limit */
 } jobq_name_lookup;
 
-/* Returns 1 after writing the only display name that has this short name. Returns 0 if the name is
- * to be used as it is, because it is a full name or nothing matches it. Otherwise returns
- * JOBQ_EINVAL if it is ambiguous, JOBQ_ENOTFOUND (see above) or a store error. @since 0.1 */
+/* Expands a short name. If exactly one job name matches, writes it without any "laravel:" or
+ * "symfony:" prefix and returns 1. Returns 0 if the name is to be used as it is, because it is a
+ * full name or nothing matches it. Otherwise returns JOBQ_EINVAL if it is ambiguous, JOBQ_ENOTFOUND
+ * if nothing matches with JOBQ_NAME_FOR_NEW_RULE, or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
                                      char name_out[JOBQ_JOB_NAME_SIZE]);
 

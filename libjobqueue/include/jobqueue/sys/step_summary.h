@@ -14,39 +14,45 @@
 
 JOBQ_BEGIN_DECLS
 
-/* From UNDOING on, the job has given up or was cancelled. */
+/* How far a job's undos have got. The order matters: UNDOING and all later values mean that the job
+ * has given up or was cancelled. */
 typedef enum {
     JOBQ_UNDO_STATE_NONE,
     JOBQ_UNDO_STATE_PENDING, /* the job would be undone if it gave up or were cancelled */
     JOBQ_UNDO_STATE_UNDOING,
-    JOBQ_UNDO_STATE_UNDONE, /* the job is dead, and a retry begins again */
-    JOBQ_UNDO_STATE_FAILED  /* the job is dead, and a retry continues its undos */
+    JOBQ_UNDO_STATE_UNDONE, /* all undos have run; a retry of the dead job starts over */
+    JOBQ_UNDO_STATE_FAILED  /* the job is dead with undos left; a retry continues them */
 } jobq_undo_state;
 
 typedef struct {
     jobq_step_info info;
     const char *title; /* such as "send" or "send #2" */
-    /* "running", "retrying", "waiting", "done", "failed", "timed_out", "unused" (a signal), or
-     * "unfinished" if the job has left the step without an outcome. */
+    /* "running", "retrying", "waiting", "done", "failed", "timed_out", "unused" (a value that was
+     * sent to the job, and that no step has received yet), or "unfinished" if the job has left the
+     * step without an outcome. */
     const char *status;
     bool can_retry_from; /* the job is dead, and its undos allow a retry from this step */
 } jobq_step_entry;
 
 #define JOBQ_MAX_PENDING_TITLES 10
 
-/* It owns everything that it points to. */
+/* All steps of one job, and the state of its undos. It owns everything that it points to. */
 typedef struct {
-    /* Those of jobq_queue_steps, followed by a running step that only the job's worker reports. */
+    /* The stored steps, in the order in which they began. If the worker's heartbeat reports a
+     * running step that is not stored yet, that comes last. */
     jobq_step_entry *steps;
     size_t count;
-    const jobq_step_entry *running, *waiting; /* the last of each, or NULL */
+    const jobq_step_entry *running, *waiting; /* the last running and waiting steps, or NULL */
     /* When `running` started, or else when the last step was stored. It is 0 unless the job is
      * reserved and has steps. */
     int64_t running_since_ms;
     jobq_undo_state undo_state;
     size_t pending_undos;
-    const char *pending_titles[JOBQ_MAX_PENDING_TITLES + 1]; /* newest first; ends with NULL */
-    bool can_retry_fresh; /* the job is dead and was not undone, and its undos allow that */
+    /* The titles of the steps whose undos have yet to run, newest first. Ends with NULL. */
+    const char *pending_titles[JOBQ_MAX_PENDING_TITLES + 1];
+    /* Whether to offer a retry that discards all stored steps. The job must be dead and not undone,
+     * and its undos must allow such a retry. */
+    bool can_retry_fresh;
 } jobq_step_summary;
 
 /* Reads the job's steps and, if it is reserved, the workers. Returns 0, JOBQ_ENOTFOUND or a store
@@ -58,10 +64,11 @@ JOBQ_API void jobq_step_summary_free(jobq_step_summary *summary);
  * store error. @since 0.1 */
 JOBQ_API int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out);
 
-/* Visits the fields of jobq_step_fields, `status` and `duration`. @since 0.1 */
+/* Passes a step's fields to `visitor`, for JSON output: those of jobq_step_fields, and also
+ * `status` and `duration`. @since 0.1 */
 JOBQ_API void jobq_step_entry_fields(const jobq_step_entry *step,
                                      const jobq_field_visitor *visitor);
-/* Visits `running` and `undo`. @since 0.1 */
+/* Likewise passes the summary's fields `running` and `undo`. @since 0.1 */
 JOBQ_API void jobq_step_summary_fields(const jobq_step_summary *summary,
                                        const jobq_field_visitor *visitor);
 

@@ -2,6 +2,9 @@
  *
  * A view is a queue handle that pushes through the application's own database connection. Its jobs
  * and flows therefore commit or roll back with the transaction that is open on that connection.
+ *
+ * The library builds the SQL, and a callback of the binding executes it. A view's "parent" is the
+ * ordinary handle from which it was created.
  */
 #ifndef JOBQUEUE_SYS_VIEW_H
 #define JOBQUEUE_SYS_VIEW_H
@@ -13,7 +16,8 @@ JOBQ_BEGIN_DECLS
 /* The result of a statement. */
 typedef struct jobq_rows jobq_rows;
 
-/* Copies the next value, row by row and as text. `p` is NULL for SQL's NULL. @since 0.1 */
+/* Appends a copy of one value, as text. Call it for each column of each row in turn. `p` is NULL
+ * for SQL's NULL. @since 0.1 */
 JOBQ_API void jobq_rows_add(jobq_rows *rows, const char *p, size_t n);
 
 /* Executes a statement on the application's connection, and adds all values of its result to
@@ -21,17 +25,19 @@ JOBQ_API void jobq_rows_add(jobq_rows *rows, const char *p, size_t n);
  * be called again after a failure, to clean up. The view's parent is not in use during the call, so
  * a binding can release the parent's lock.
  *
- * If `statement` is NULL, the library has recovered from the failures so far, and the callback must
- * discard the exception that it has kept for them. It returns false if it cannot. */
+ * A binding keeps the exception of a failed statement, to throw it when the push returns. If the
+ * library recovers from the failure, it calls the callback with `statement` NULL. The callback must
+ * then discard that exception, or return false if it cannot. */
 typedef bool (*jobq_execute_fn)(void *user_data, const jobq_statement *statement, jobq_rows *rows);
 
 /* Creates a view without accessing the store. `placeholders` is the JOBQ_PLACEHOLDER_* of the
  * application's client, and cannot be NATIVE.
  *
- * A push fails with JOBQ_ECONF if the connection is to another database than the store's. On a
- * server, the first use of a connection takes one more statement to find that out without failing
- * the transaction. Views of one parent that have the same connection share that check if they have
- * the same `connection_id`. Never use an id for a second connection; 0 is the id of none.
+ * A push fails with JOBQ_ECONF if the connection is to another database than the store's. With
+ * PostgreSQL and MySQL, the first use of a connection takes one more statement to find that out
+ * without failing the transaction. `connection_id` is a number that the caller chooses for the
+ * connection. The parent remembers it, so that later views with the same id skip the check. Never
+ * reuse an id for another connection. With 0, the check is not shared.
  *
  * A view may be passed only to jobq_queue_push, jobq_queue_push_many, jobq_bulk_send,
  * jobq_queue_signal, jobq_flow_new and jobq_view_add_members. These calls may also use `parent`,
@@ -50,8 +56,8 @@ JOBQ_API void jobq_view_free(jobq_queue *view);
  * JOBQ_EINVAL. @since 0.1 */
 JOBQ_API void jobq_view_set_in_transaction(jobq_queue *view, bool in_transaction);
 
-/* Like jobq_job_add_members, but in the application's transaction, which must end before the job
- * does. @since 0.1 */
+/* Adds jobs to the chain, batch or graph of a running job, like jobq_job_add_members, but in the
+ * application's transaction, which must end before the job does. @since 0.1 */
 JOBQ_API int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m,
                                    size_t n);
 

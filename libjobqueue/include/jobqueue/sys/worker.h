@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker, one step at a time.
- * A language binding runs its handlers in this loop:
+ * The interface through which a language binding drives a worker. The binding asks for one "step"
+ * at a time: a job to run, a dead job's failure hook (its `failed` callback), or an event. These
+ * are unrelated to the durable steps of steps.h. The loop is:
  *
  *     role = jobq_worker_start(worker, queues, n, NULL, &code);
  *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
@@ -11,6 +12,13 @@
  *         else { call the event's listeners }
  *     }
  *     return jobq_worker_finish(worker);                     // does not return in a child
+ *
+ * A worker runs inline, in the calling process, or as a pool. In a pool, the master process
+ * supervises, the dispatcher process makes the store calls, and children run the loop above.
+ *
+ * To settle a job is to record the outcome of its attempt. A job is interrupted when a timeout, or
+ * a forced stop or cancellation, ends its handler early. The resolver is the binding's callback
+ * that finds handlers for job names that were not registered.
  */
 #ifndef JOBQUEUE_SYS_WORKER_H
 #define JOBQUEUE_SYS_WORKER_H
@@ -23,16 +31,17 @@ JOBQ_BEGIN_DECLS
 
 /* ---- handlers, listeners and callbacks ------------------------------------------------------- */
 
-/* Sets a restart mark that was read before the application was loaded, so that a restart requested
- * during loading is not missed. An unknown mark is read when the worker starts. @since 0.1 */
+/* Makes the worker obey all restart requests since `mark`. Read the mark with
+ * jobq_queue_restart_mark before loading the application, so that a restart requested during
+ * loading is not missed. If the mark is unknown, the worker reads one when it starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark);
 
 /* Replaces the handle that was given to jobq_worker_new. The worker must not be running.
  * @since 0.1 */
 JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
-/* Names the queue to which the jobs of the last registered handler are pushed, for a note in the
- * log (rule G4 in doc/reference/behaviour.md). Call it at most once after jobq_worker_handle has
- * succeeded. @since 0.1 */
+/* Names the queue to which the jobs of the last registered handler are pushed. A worker that is
+ * started without a list of queues logs a note if it does not serve that queue. Call it at most
+ * once after jobq_worker_handle has succeeded. @since 0.1 */
 JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue);
 /* Declares that handlers from the resolver have options of their own. The caller must then call
  * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
@@ -61,7 +70,8 @@ JOBQ_API jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *wor
 JOBQ_API bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
                                     bool (*is_instance)(void *exception, const char *class_name),
                                     void *exception, bool requested);
-/* Reports the handler's `maps` option. */
+/* Returns whether the job's handler has the option maps=object, with which PHP decodes the maps in
+ * a payload as objects instead of arrays. */
 JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job);
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */
@@ -81,10 +91,11 @@ JOBQ_API void jobq_worker_veto(jobq_worker *worker);
  * Before the first step, this means that a `child.started` listener has failed. The next step is
  * then either JOBQ_STEP_EVENT, to call that listener again, or JOBQ_STEP_STOP.
  *
- * Returns true for the first failure of an outage in the whole worker. @since 0.1 */
+ * Returns true only for the first failure of an outage among all processes of the worker, so that
+ * the caller can report it once. @since 0.1 */
 JOBQ_API bool jobq_worker_back_off(jobq_worker *worker, const char *cause);
 
-/* Where a process is. The strings are NUL-terminated. */
+/* A stack trace of the application's code. The strings are NUL-terminated. */
 typedef struct {
     char location[1024]; /* "file:line"; empty if there is no trace */
     char function[256];  /* the innermost one */
@@ -108,9 +119,10 @@ typedef struct {
     void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
-     * buffer of `size` bytes. The options preload and check_connections decide the result.
-     * Except on Linux, a worker with this callback does not preload by default (rule K6 in
-     * doc/reference/behaviour.md). */
+     * buffer of `size` bytes. Forked children must not share such a connection. Depending on the
+     * options preload and check_connections, the worker then refuses to start, or lets each child
+     * load the application itself. Except on Linux, a worker with this callback does not preload by
+     * default (rule K6 in doc/reference/behaviour.md). */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
     /* Fills a zeroed trace before a child is killed or crashes. It is called from a Unix signal
      * handler, and must not allocate, block or run application code. */
@@ -118,9 +130,9 @@ typedef struct {
     /* Calls `add` with `list` and the path of each source file that this process has loaded. The
      * master calls it once, to notice changed code (rule G9 in doc/reference/behaviour.md). */
     void (*list_sources)(void (*add)(void *list, const char *path), void *list);
-    /* Called in the master's loop, which waits for it. Returns the milliseconds until the next
-     * call, or -1 for none. Unlike a thread, it can hold no lock while a child is forked. It is
-     * also called as soon as jobq_worker_is_replaced becomes true. */
+    /* Runs the binding's periodic work in the master, whose loop waits for it. Returns the
+     * milliseconds until the next call, or -1 for none. Unlike a thread, it can hold no lock while
+     * a child is forked. It is also called as soon as jobq_worker_is_replaced becomes true. */
     int64_t (*master_timer)(void *user_data);
 } jobq_worker_hooks;
 /* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
@@ -144,7 +156,8 @@ enum {
  *     JOBQ_ROLE_CHILD   in each new child process
  *     JOBQ_ROLE_INLINE  in the calling process, if the option `processes` is 0
  *
- * An `output` in `overrides` also replaces that of jobq_worker_set_output_fd or _line.
+ * An `output` in `overrides` also replaces that of jobq_worker_set_output_fd or
+ * jobq_worker_set_output_line.
  *
  * After an error, nothing was started. JOBQ_EUNSUPPORTED means that the process has a database
  * connection open that children cannot share (see doc/guides/forking.md). */
@@ -176,9 +189,9 @@ JOBQ_API const jobq_info *jobq_worker_dead_job(const jobq_worker *worker);
 /* Whether a job was interrupted in this process, which must then run no more application code than
  * necessary. Starting such a worker again fails with JOBQ_ERESTART. */
 JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);
-/* Inline: settles the remaining jobs, prints the last lines and returns the exit code. After
- * jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and the store's error
- * if the worker gave up on the store. In a child it exits the process. */
+/* Ends the loop. An inline worker settles the remaining jobs, prints the last lines and returns the
+ * exit code. After jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and
+ * the store's error if the worker gave up on the store. In a child it exits the process. */
 JOBQ_API int jobq_worker_finish(jobq_worker *worker);
 /* Call this in a child after its last job, before running exit handlers and jobq_worker_finish. The
  * master kills the child if it is still running timeout_grace later (at least one second).
@@ -210,8 +223,12 @@ JOBQ_API void jobq_worker_abandon_connection(jobq_worker *worker);
  * interval timers that were started since, and restores the signal mask and the handlers.
  *
  * Each step does this by itself when no job is running, but a child restores the handlers at most
- * every 5 ms. So if a job has changed a handler, call this function, then restore the language's
- * own table of handlers, and call it again to undo that table's effect on the worker's handlers.
+ * every 5 ms. If a job has changed a signal handler, the binding must therefore:
+ *
+ *     1. call this function
+ *     2. restore the language's own table of handlers, which may overwrite the worker's handlers
+ *     3. call this function again
+ *
  * Do not call it before the first step, or while other jobs are running. @since 0.1 */
 JOBQ_API void jobq_worker_reset_signals(jobq_worker *worker);
 /* Calls the `trace` hook now. If this process then dies, or reports a fatal error, the running
@@ -228,10 +245,11 @@ JOBQ_API void jobq_worker_wake(jobq_worker *worker);
  * has returned JOBQ_ROLE_MASTER, or after jobq_worker_finish. */
 JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
 JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
-/* Returns the last Unix signal that asked the current or last run to stop, or 0. SIGHUP counts only
- * as the first one. @since 0.1 */
+/* Returns the last Unix signal that asked the current or last run to stop, or 0. A SIGHUP that
+ * follows another stop signal is ignored. @since 0.1 */
 JOBQ_API int jobq_worker_stop_signal(const jobq_worker *worker);
-/* Whether a restart has handed over to another process of the same command. @since 0.1 */
+/* Whether a rolling restart has started a new worker that has taken over from this one.
+ * @since 0.1 */
 JOBQ_API bool jobq_worker_is_replaced(const jobq_worker *worker);
 /* Returns the option `name` of the current or last run, borrowed, or NULL. @since 0.1 */
 JOBQ_API const char *jobq_worker_name(const jobq_worker *worker);
@@ -251,9 +269,10 @@ JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_
  * message. The message's options priority, group, tags, timeout and sensitive replace the job's if
  * they are set. Its name and other options are ignored. The message is copied.
  *
- * The revision is stored atomically with a settlement as FAILED, TIMED_OUT or RELEASED. Any other
- * end of the attempt discards it, including a crash after jobq_job_record_outcome. The framework
- * limits such retries itself, so the job gets one more try, unless it has been throttled.
+ * This revised message is stored atomically when the job is settled as FAILED, TIMED_OUT or
+ * RELEASED. Any other end of the attempt discards it, including a crash after
+ * jobq_job_record_outcome. The framework limits such retries itself, so the job gets one more try,
+ * unless it has been throttled.
  *
  * Returns 0, JOBQ_EPAYLOAD if the revision exceeds max_payload, JOBQ_EINVAL, JOBQ_ELEASE or
  * JOBQ_ENOMEM. @since 0.1 */
@@ -263,13 +282,14 @@ JOBQ_API int jobq_job_revise(jobq_job *job, jobq_message *message);
  * what happens to the job, but is not recorded as the cause. After FAILED_BY_HANDLER, no failure
  * hook runs.
  *
- * This one records the attempt as a timeout, in the history, the metrics and a dead job's reason.
- * @since 0.1 */
+ * jobq_job_mark_timed_out records the attempt as a timeout, in the history, the metrics and a dead
+ * job's reason. @since 0.1 */
 JOBQ_API void jobq_job_mark_timed_out(jobq_job *job);
-/* Declares that this delivery only lets the framework react to earlier attempts. It uses no try,
- * and appears in neither the history nor the metrics. If the job is failed after an attempt that
- * timed out, crashed or exited, it gets that attempt's reason and error. They are read from the
- * store; if that fails, the caller's error is kept. @since 0.1 */
+/* Declares that this delivery did not run the job, but only let the framework react to earlier
+ * attempts, for example by failing a job whose last try crashed. It uses no try, and appears in
+ * neither the history nor the metrics. If the job is failed after an attempt that timed out,
+ * crashed or exited, it gets that attempt's reason and error. They are read from the store; if that
+ * fails, the caller's error is kept. @since 0.1 */
 JOBQ_API void jobq_job_mark_not_attempted(jobq_job *job);
 /* Settles a job from jobq_queue_reserve as CRASHED, because its process is about to die of the
  * error `text`. The job returns after one lease period, as it would without this call. Does nothing
