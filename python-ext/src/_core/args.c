@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates and converts the arguments of methods, with error messages that name the argument.
+ *
+ * A function that fails returns false, 0 or NULL with a Python exception set. core.h documents each
+ * one.
  */
 #include "core.h"
 
@@ -44,9 +47,11 @@ const char *core_read_cstring(PyObject *value, const char *name)
 
 bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
 {
+    /* Anything but a number must have total_seconds(), as a timedelta does. */
     const bool is_number = !PyBool_Check(value) && (PyLong_Check(value) || PyFloat_Check(value));
     PyObject *number =
         is_number ? Py_NewRef(value) : PyObject_CallMethod(value, "total_seconds", NULL);
+    /* If the conversion fails, the result is -1, which the range check below rejects. */
     const double seconds = number ? PyFloat_AsDouble(number) : -1;
     PyErr_Clear(); /* the errors below name the argument */
     if (!number) {
@@ -60,6 +65,8 @@ bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
     return true;
 }
 
+/* This function and the next are converters for the "O&" format of PyArg_ParseTuple(). They fill
+ * the struct at `arg`, and return 1 on success. */
 int core_str_arg_read(PyObject *value, void *arg)
 {
     core_str_arg *out = arg;
@@ -102,6 +109,8 @@ static PyObject *split_names(PyObject *string)
     return parts;
 }
 
+/* Fills `names` with the C strings of a list, and takes over the reference to the list. `list` is
+ * NULL if the caller failed to create it. */
 bool core_strings_read(core_names *names, PyObject *list, const char *name)
 {
     const size_t n = list ? (size_t)PyList_Size(list) : 0;
@@ -125,7 +134,8 @@ bool core_names_read(core_names *names, PyObject *value, const char *name)
     if (!value || value == Py_None) {
         return core_strings_read(names, PyList_New(0), name);
     }
-    if (!PyType_GetSlot(Py_TYPE(value), Py_tp_iter) && !PySequence_Check(value)) {
+    const bool is_iterable = PyType_GetSlot(Py_TYPE(value), Py_tp_iter) || PySequence_Check(value);
+    if (!is_iterable) {
         return core_reject_type(name, value, "a string or an iterable of strings");
     }
     return core_strings_read(

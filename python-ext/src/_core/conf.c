@@ -2,6 +2,9 @@
  *
  * Converts keyword arguments to library options. The library's option table defines their types,
  * ranges, defaults and scopes.
+ *
+ * Each value is passed to the library as a jobq_token, a tagged union. If its type is wrong, the
+ * library describes the right one in `expected`, from which this file makes a TypeError.
  */
 #include "codec/codec.h"
 
@@ -72,7 +75,9 @@ static bool read_timedelta(const char *name, PyObject *value, jobq_token *out)
 static bool read_token(core_state *state, const char *name, PyObject *value, jobq_token *out)
 {
     int overflow = 0;
-    *out = (jobq_token){.kind = JOBQ_MAP}; /* which no option accepts */
+    /* A value of an unsupported type stays a map. No option accepts one, so the library reports the
+     * type that it expects. */
+    *out = (jobq_token){.kind = JOBQ_MAP};
     if (value == Py_None || PyBool_Check(value)) {
         *out = (jobq_token){.kind = value == Py_None ? JOBQ_NIL : JOBQ_BOOL,
                             .as.boolean = value == Py_True};
@@ -82,7 +87,9 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
     } else if (PyLong_Check(value)) {
         *out = (jobq_token){.kind = JOBQ_INT,
                             .as.integer = PyLong_AsLongLongAndOverflow(value, &overflow)};
-        if (overflow) { /* it is 1 or -1, and the library rejects the infinity */
+        /* `overflow` is the sign of an integer beyond 64 bits. Pass that as an infinity, so that
+         * the library rejects it. */
+        if (overflow) {
             *out = (jobq_token){.kind = JOBQ_DOUBLE, .as.number = overflow * HUGE_VAL};
         }
     } else if (PyFloat_Check(value)) {
@@ -100,7 +107,8 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
     return !PyErr_Occurred();
 }
 
-/* Steals `element`. A class stands for its name, as in dont_retry=[KeyError]. */
+/* Appends an element to a list option, and releases it. `element` is NULL if the caller failed to
+ * get it. A class stands for its name, as in dont_retry=[KeyError]. */
 static bool add_element(core_state *state, jobq_conf *conf, const char *name, PyObject *element)
 {
     const char *expected = NULL;
@@ -115,9 +123,11 @@ static bool add_element(core_state *state, jobq_conf *conf, const char *name, Py
     return ok;
 }
 
+/* Sets one option. A list is announced with its size, and its elements are then added one by one. A
+ * single exception class counts as a list of one, as in dont_retry=KeyError. */
 static bool set_value(core_state *state, jobq_conf *conf, const char *name, PyObject *value)
 {
-    const bool is_class = PyExceptionClass_Check(value); /* a list with one element */
+    const bool is_class = PyExceptionClass_Check(value);
     const char *expected;
     jobq_token token = {.kind = JOBQ_LIST, .as.count = 1};
     if (!is_class && !read_token(state, name, value, &token)) {

@@ -34,27 +34,27 @@
 
 /* Python objects that the C code uses. The table in module.c lists their modules. */
 typedef enum {
-    CORE_MAKE_ERROR,
-    CORE_INTERRUPTION,
+    CORE_MAKE_ERROR,   /* creates the exception for a library error */
+    CORE_INTERRUPTION, /* creates JobTimeout, JobStop or LeaseLost */
     CORE_PAYLOAD_ERROR,
-    CORE_AS_DICT,
-    CORE_UNIX_TIME,
-    CORE_ZONE_OF,
-    CORE_IN_ZONE,
+    CORE_AS_DICT,   /* converts a dataclass to a dict */
+    CORE_UNIX_TIME, /* datetime -> (seconds, nanoseconds) */
+    CORE_ZONE_OF,   /* datetime -> (offset, zone name) */
+    CORE_IN_ZONE,   /* those four values -> datetime */
     CORE_JOB_STATE_ENUM,
     CORE_JOB_INFO,
     CORE_STATS,
     CORE_FLOW_INFO,
     CORE_STEP_INFO,
     CORE_CLASS_NAME,
-    CORE_EXIT_FORK, /* ends a process that a handler forked */
-    CORE_PROPAGATORS,
+    CORE_EXIT_FORK,   /* ends a process that a handler forked */
+    CORE_PROPAGATORS, /* the functions that read each tracing library's current trace */
     CORE_DATETIME,
     CORE_TIMEDELTA,
     CORE_EPOCH,
     CORE_ENUM,
     CORE_GETSIGNAL,
-    CORE_IMPORTS
+    CORE_IMPORTS /* the number of imports */
 } core_import;
 
 typedef struct core_queue core_queue;
@@ -64,14 +64,17 @@ typedef struct {
     PyObject *imports[CORE_IMPORTS];
     PyTypeObject *queue_type, *worker_type, *job_type;
     core_queue *queues;  /* list of all Queue objects */
-    int testers;         /* the number of active JobTesters */
+    int testers;         /* active JobTesters; while any exists, real stores refuse pushes */
     jobq_reader *reader; /* reused for decoding */
-    /* State for interrupting a job after a timeout or a hard stop (worker/interrupt.c). */
-    jobq_job *job;            /* the job that can be interrupted, or NULL */
-    core_queue *job_queue;    /* with processes=0, the Queue to lock to check `job`; borrowed */
-    unsigned protected_depth; /* nesting of core_worker_call(), where interrupts may raise */
-    int interrupt;            /* the JOBQ_INTERRUPT_* that `job` received */
-    PyObject *cancel;         /* if set, called to cancel an asyncio task instead of raising */
+    /* State for interrupting a job after a timeout or a forced stop (worker/interrupt.c). */
+    jobq_job *job; /* the job that can be interrupted, or NULL */
+    /* The Queue whose connection `job` uses, which must be locked to ask whether the job was
+     * interrupted. It is borrowed, and NULL in a worker's child process. */
+    core_queue *job_queue;
+    /* The number of nested core_worker_call()s. An interrupt raises only while it is above 0. */
+    unsigned interruptible_depth;
+    int interrupt;    /* the JOBQ_INTERRUPT_* that `job` received */
+    PyObject *cancel; /* if set, called to cancel an asyncio task instead of raising */
 } core_state;
 
 extern PyType_Spec core_queue_spec, core_worker_spec, core_job_spec;
@@ -89,22 +92,24 @@ core_state *core_state_of_type(PyTypeObject *type);
         PyEval_RestoreThread(thread_);                \
     } while (0)
 
-/* For method tables. */
+/* Casts a function to the type that Python's method tables require. */
 #define METHOD(function) ((PyCFunction)(void (*)(void))(function))
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
 /* Checks the return code of a library call. Raises the library's last error if `rc` is negative.
- * Also returns false if an exception is already set, for example by CORE_CALL. */
+ * Also returns false if an exception is already set, for example because the Queue could not be
+ * locked for the call. */
 bool core_check(core_state *state, int64_t rc);
 /* core_check() for a method that returns None. */
 PyObject *core_none_or_raise(core_state *state, int64_t rc);
 /* Creates the exception for `err`, or for the last error if `err` is NULL. */
 PyObject *core_error_make(core_state *state, const jobq_error *err);
-/* Each raises and returns NULL. */
+/* These three raise and return NULL. The first raises the library's last error, and the second
+ * JobTimeout or JobStop for the JOBQ_INTERRUPT_* `kind`. */
 PyObject *core_raise_last(core_state *state);
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job);
-/* Also steals `exception`, which is NULL if another one is already set. */
+/* Steals `exception`. If that is NULL because creating it failed, that failure stays raised. */
 PyObject *core_raise(PyObject *exception);
 /* Clears and returns the current exception, with its traceback attached. */
 PyObject *core_exception_take(void);
@@ -134,6 +139,7 @@ typedef struct {
 } core_int_arg;
 int core_int_arg_read(PyObject *value, void *arg);
 
+/* A Python list of strings as a C array. */
 typedef struct {
     const char **names;
     PyObject *list; /* owns the strings */
@@ -162,7 +168,8 @@ bool core_dict_set(PyObject *dict, const char *key, PyObject *value);
 void core_list_add(PyObject **list, PyObject *value);
 /* Replaces the object in *slot. None is stored as NULL. */
 void core_replace(PyObject **slot, PyObject *value);
-/* Builds a dict by calling next(source, 0, ...), next(source, 1, ...) until no entry is left. */
+/* Builds a dict of counters by calling next(source, 0, ...), next(source, 1, ...) until it sets
+ * *name to NULL. */
 typedef int64_t (*core_counter_entry)(const void *source, size_t i, const char **name);
 PyObject *core_counters_make(core_counter_entry next, const void *source);
 

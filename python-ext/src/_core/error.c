@@ -23,7 +23,8 @@ PyObject *core_raise(PyObject *exception)
     return NULL;
 }
 
-/* A pending signal takes precedence, so that Ctrl-C is not reported as a store error. */
+/* Raises the library's last error. A pending Unix signal takes precedence, so that Ctrl-C is not
+ * reported as a store error. */
 PyObject *core_raise_last(core_state *state)
 {
     PyObject *exception = core_error_make(state, NULL);
@@ -33,6 +34,8 @@ PyObject *core_raise_last(core_state *state)
     return core_raise(exception);
 }
 
+/* Returns whether a library call has succeeded, and raises its error if not. An exception that is
+ * already set, for example by a callback, also counts as a failure and is kept. */
 bool core_check(core_state *state, int64_t rc)
 {
     if (PyErr_Occurred()) {
@@ -54,22 +57,24 @@ PyObject *core_none_or_raise(core_state *state, int64_t rc)
 /* Raises JobTimeout or JobStop, according to the JOBQ_INTERRUPT_* in `kind`. */
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
-    /* With processes=0 the check may query the store, so other threads must not use the handle. */
-    core_queue *queue = kind == JOBQ_INTERRUPT_STOP ? state->job_queue : NULL;
-    if (queue && !core_queue_lock(queue)) {
+    /* For a stop, jobq_job_is_cancelled() tells a cancellation from a shutdown. In a worker without
+     * child processes it may query the store, so `job_queue` is set there and must be locked. */
+    core_queue *queue_to_lock = kind == JOBQ_INTERRUPT_STOP ? state->job_queue : NULL;
+    if (queue_to_lock && !core_queue_lock(queue_to_lock)) {
         return NULL;
     }
     const char *code = "timed_out";
     if (kind != JOBQ_INTERRUPT_TIMEOUT) {
         code = jobq_job_is_cancelled(job) ? "cancelled" : "stopped";
     }
-    if (queue) {
-        core_queue_unlock(queue);
+    if (queue_to_lock) {
+        core_queue_unlock(queue_to_lock);
     }
     return core_raise(PyObject_CallFunction(core_imported(state, CORE_INTERRUPTION), "sL", code,
                                             (long long)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS)));
 }
 
+/* Clears the current exception and returns it as an object, as an `except` clause does. */
 PyObject *core_exception_take(void)
 {
     PyObject *type, *value, *trace;

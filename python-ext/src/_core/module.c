@@ -13,6 +13,7 @@ static struct PyModuleDef definition;
 
 /* ---- imports --------------------------------------------------------------------------------- */
 
+/* The Python objects that the C code uses. They are imported once, when this module loads. */
 static const struct {
     const char *module, *name;
 } imports[CORE_IMPORTS] = {
@@ -35,7 +36,7 @@ static const struct {
     [CORE_TIMEDELTA] = {"datetime", "timedelta"},
     [CORE_EPOCH] = {"jobqueue._values", "EPOCH"},
     [CORE_ENUM] = {"enum", "Enum"},
-    /* avoids the Enum conversion in signal.getsignal */
+    /* The public signal.getsignal() is slower, because it converts its result to an Enum. */
     [CORE_GETSIGNAL] = {"_signal", "getsignal"},
 };
 
@@ -57,7 +58,8 @@ core_state *core_state_of(PyObject *module)
     return PyModule_GetState(module);
 }
 
-/* A subclass defined in Python has no associated module, so search its base classes. */
+/* Returns the state of the module that defined `type`. A subclass defined in Python has no
+ * associated module, so its base classes are searched. */
 core_state *core_state_of_type(PyTypeObject *type)
 {
     for (PyTypeObject *t = type; t; t = PyType_GetSlot(t, Py_tp_base)) {
@@ -97,7 +99,8 @@ static PyObject *drivers(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
     return list;
 }
 
-/* check_event(name, of_queue) raises ValueError unless the Queue or the Worker has that event. */
+/* check_event(name, of_queue) raises ValueError unless `name` is an event of Queue or, if
+ * `of_queue` is false, of Worker. */
 static PyObject *check_event(PyObject *module, PyObject *args)
 {
     core_str_arg name = {.name = "event"};
@@ -114,6 +117,7 @@ static PyObject *outcome_name(PyObject *Py_UNUSED(module), PyObject *outcome)
                             : PyUnicode_FromString(jobq_outcome_display_name((jobq_outcome)value));
 }
 
+/* register_secret(bytes) masks this value in the errors and logs of the running jobs. */
 static PyObject *register_secret(PyObject *module, PyObject *bytes)
 {
     char *p;
@@ -146,6 +150,9 @@ static PyMethodDef functions[] = {
 
 /* ---- the module ------------------------------------------------------------------------------ */
 
+/* The module's integer constants. JOBQ_OUTCOME_LIST expands to an entry for each outcome of a job,
+ * such as OUTCOME_DONE. ROLE_* says which process of a worker this is, and STEP_* what the worker's
+ * loop must do next (jobqueue/sys/worker.h). */
 #define OUTCOME(name, label) {#name, name},
 static const struct {
     const char *name;
@@ -179,13 +186,13 @@ static int add_constants(PyObject *module)
     return PyModule_AddStringConstant(module, "version", jobq_version());
 }
 
-/* The dynamic loader may find a different libjobqueue than the build used, for example in
- * /usr/local/lib. */
-static bool library_is_incompatible(void)
+/* Raises ImportError and returns false if the library is incompatible. The dynamic loader may find
+ * a different libjobqueue than the build used, for example in /usr/local/lib. */
+static bool check_library_version(void)
 {
     Dl_info library = {0};
     if (JOBQ_LIBRARY_IS_COMPATIBLE()) {
-        return false;
+        return true;
     }
     dladdr((void *)(uintptr_t)jobq_version, &library);
     PyErr_Format(PyExc_ImportError,
@@ -193,11 +200,12 @@ static bool library_is_incompatible(void)
                  "incompatible: %s (%s); remove that library or install %s",
                  JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?",
                  JOBQ_VERSION);
-    return true;
+    return false;
 }
 
-/* On macOS, the `python` of a framework build is a launcher. It executes another program, which
- * would not find the virtual environment if it were started directly. */
+/* Tells the library to start new Python processes with sys.executable. On macOS, the `python` of a
+ * framework build is a launcher. It executes another program, which would not find the virtual
+ * environment if it were started directly. */
 static void set_interpreter(void)
 {
     PyObject *executable = PySys_GetObject("executable");
@@ -216,7 +224,7 @@ static bool add_type(PyObject *module, PyType_Spec *spec, PyTypeObject **type)
 static int module_exec(PyObject *module)
 {
     core_state *state = core_state_of(module);
-    if (library_is_incompatible()) {
+    if (!check_library_version()) {
         return -1;
     }
     set_interpreter();
@@ -285,7 +293,8 @@ static struct PyModuleDef definition = {
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
-    /* Hide passwords in the process title before the application loads. An incompatible library
+    /* A worker with preload=False starts each child by executing its command line again. Hide the
+     * passwords in that child's process title before the application loads. An incompatible library
      * is rejected later in the import. */
     if (JOBQ_LIBRARY_IS_COMPATIBLE() && jobq_worker_is_spawned()) {
         jobq_mask_process_title();

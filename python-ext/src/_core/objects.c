@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Helpers that build Python strings, lists and dicts from library data.
+ *
+ * core_dict_set() and core_list_add() take over the reference to `value`, and treat NULL as a
+ * failure to create it. A constructor's result can therefore be passed to them unchecked.
  */
 #include "core.h"
 

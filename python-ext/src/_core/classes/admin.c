@@ -10,12 +10,15 @@
 #include "classes/queue.h"
 #include "codec/codec.h"
 
+/* The converted arguments of one call, and the memory that they point to. An operation has at most
+ * one list of ids and one set of options. */
 typedef struct {
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
     core_names ids;     /* owned */
     jobq_conf *options; /* owned */
 } operation_call;
 
+/* Converts `value` to the parameter's type. Returns false after raising. */
 static bool read_argument(core_state *state, operation_call *call, const jobq_parameter *parameter,
                           PyObject *value, jobq_argument *out)
 {
@@ -41,14 +44,15 @@ static bool read_argument(core_state *state, operation_call *call, const jobq_pa
         call->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
         out->options = call->options;
         return out->options != NULL;
-    default:
+    default: /* all other types are strings */
         out->string = core_read_cstring(value, parameter->name);
         out->length = out->string ? strlen(out->string) : 0;
         return out->string != NULL;
     }
 }
 
-/* Raises the last error with the attributes in the document, and frees that. */
+/* Raises the library's last error. A failed operation's document is a map of details, such as
+ * `ids`, which become attributes of the exception. Frees the document. */
 static PyObject *raise_with_attributes(core_state *state, jobq_document *document)
 {
     PyObject *exception = core_error_make(state, NULL), *name, *value;
@@ -57,7 +61,7 @@ static PyObject *raise_with_attributes(core_state *state, jobq_document *documen
         jobq_document_free(document);
         return NULL;
     }
-    PyObject *attributes = core_document_read(state, document);
+    PyObject *attributes = core_document_consume(state, document);
     while (attributes && !PyErr_Occurred() && PyDict_Next(attributes, &position, &name, &value)) {
         PyObject_SetAttr(exception, name, value);
     }
@@ -68,7 +72,8 @@ static PyObject *raise_with_attributes(core_state *state, jobq_document *documen
     return core_raise(exception);
 }
 
-static PyObject *run(core_queue *self, const jobq_operation *operation, const operation_call *call)
+static PyObject *run_operation(core_queue *self, const jobq_operation *operation,
+                               const operation_call *call)
 {
     jobq_document *document = NULL;
     int rc = 0;
@@ -76,7 +81,7 @@ static PyObject *run(core_queue *self, const jobq_operation *operation, const op
     if (rc < 0 && document) {
         return raise_with_attributes(self->state, document);
     }
-    return core_check(self->state, rc) ? core_document_read(self->state, document) : NULL;
+    return core_check(self->state, rc) ? core_document_consume(self->state, document) : NULL;
 }
 
 /* `args` has the operation's name, followed by a value for every parameter. */
@@ -110,7 +115,7 @@ PyObject *core_queue_administer(core_queue *self, PyObject *args)
 
     operation_call call = {0};
     const bool is_valid = read_arguments(self->state, operation, args, &call);
-    PyObject *result = is_valid ? run(self, operation, &call) : NULL;
+    PyObject *result = is_valid ? run_operation(self, operation, &call) : NULL;
     core_names_free(&call.ids);
     jobq_conf_free(call.options);
     return result;

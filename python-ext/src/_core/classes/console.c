@@ -14,12 +14,13 @@ typedef struct {
     core_state *state;
     /* load(value of --app, dsn) -> a native Worker that it keeps alive, or an exit code */
     PyObject *load;
-    PyObject *work;    /* work(dsn, queues, option overrides) -> exit code */
-    core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
-    PyThreadState *saved_thread;
+    PyObject *work;              /* work(dsn, queues, option overrides) -> exit code */
+    core_queue *queue;           /* the Queue of a worker that the application passed in, or NULL */
+    PyThreadState *saved_thread; /* needed to take the GIL back */
 } console_call;
 
-/* Releases a callback's result and the GIL, and returns the callback's exit code. */
+/* Ends a callback: releases the Python callable's result and the GIL. Returns the result if it is
+ * an exit code, 0 for any other object, and JOBQ_ECALLBACK if the callable raised. */
 static int leave_callback(console_call *call, PyObject *result)
 {
     int code = JOBQ_ECALLBACK;
@@ -36,7 +37,8 @@ static int load(void *user_data, const char *app_option, const char *dsn, jobq_w
     console_call *call = user_data;
     PyEval_RestoreThread(call->saved_thread);
     PyObject *result = PyObject_CallFunction(call->load, "sz", app_option, dsn);
-    if (result && !PyLong_Check(result)) {
+    const bool is_worker = result && !PyLong_Check(result);
+    if (is_worker) {
         *worker_out = ((core_worker *)result)->worker;
     }
     return leave_callback(call, result);
@@ -62,8 +64,9 @@ static int work(void *user_data, const char *Py_UNUSED(app_option), const char *
     return leave_callback(call, PyObject_CallFunction(call->work, "zNN", dsn, list, capsule));
 }
 
-/* console(argv, native Worker or None, load callback, work callback, runtime description,
- * limits_per_child) -> exit code */
+/* console(argv, worker, load, work, runtime, limits_per_child) runs a command and returns its exit
+ * code. `worker` is the application's native Worker, or None if --app names it. `runtime` is a line
+ * for --version. With `limits_per_child`, --max-jobs and --max-time apply to each child process. */
 PyObject *core_console(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
@@ -90,7 +93,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
 
     console.limits_per_child = limits_per_child;
     console.program = argv.count > 0 && *argv.names[0] ? argv.names[0] : "jobqueue";
-    jobq_mask_process_title();
+    jobq_mask_process_title(); /* hides DSN passwords from `ps` */
     call.saved_thread = PyEval_SaveThread();
     const int code = jobq_console_main(&console, (int)argv.count, (char *const *)argv.names);
     PyEval_RestoreThread(call.saved_thread);
@@ -104,6 +107,7 @@ PyObject *core_console_reloads(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
     return PyBool_FromLong(jobq_console_reloads());
 }
 
+/* Adds a source file to those whose changes restart the worker under `work --reload`. */
 PyObject *core_console_watch_file(PyObject *Py_UNUSED(module), PyObject *path)
 {
     Py_ssize_t n;

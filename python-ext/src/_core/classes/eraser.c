@@ -17,7 +17,7 @@
 #include "codec/codec.h"
 
 /* Writes "EFFECT: repr(exception)" to `problem`, and clears the current exception. */
-static void describe_exception(const char *effect, char problem[JOBQ_SKIP_REASON_SIZE])
+static void move_exception_to_problem(const char *effect, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     PyObject *type, *exception, *traceback;
     PyErr_Fetch(&type, &exception, &traceback);
@@ -31,27 +31,29 @@ static void describe_exception(const char *effect, char problem[JOBQ_SKIP_REASON
     Py_XDECREF(traceback);
 }
 
-/* Consumes the result of a method: None, the text of a problem, or NULL after an exception. */
-static void take_result(PyObject *result, char problem[JOBQ_SKIP_REASON_SIZE])
+/* Writes the problem that the eraser's erase() reported, if any, and releases `result`. That is
+ * None on success, a string that says what remains, or NULL after an exception. */
+static void copy_problem(PyObject *result, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     if (result != Py_None) {
         const char *text = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
         if (text) {
             PyOS_snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s", text);
         } else {
-            describe_exception("the framework's results may remain", problem);
+            move_exception_to_problem("the framework's results may remain", problem);
         }
     }
     Py_XDECREF(result);
 }
 
-/* The Queue keeps the tuple (framework, eraser). */
+/* Returns the adapter's eraser object, from the Queue's tuple (framework, eraser). */
 static PyObject *eraser_of(const core_queue *self)
 {
     return PyTuple_GetItem(self->eraser, 1);
 }
 
-/* Returns 0 as the number of erased records, because the library has already counted their jobs. */
+/* Has the adapter delete its results of the jobs `ids`. The library adds the return value to its
+ * count of erased jobs. It is always 0, because these jobs have been counted already. */
 static int64_t erase(void *self, const jobq_filter *filter, const jobq_slice *ids, size_t id_count,
                      bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -61,11 +63,12 @@ static int64_t erase(void *self, const jobq_filter *filter, const jobq_slice *id
     for (size_t i = 0; list && !dry_run && i < id_count; i++) {
         core_list_add(&list, PyUnicode_FromStringAndSize(ids[i].p, (Py_ssize_t)ids[i].n));
     }
-    take_result(PyObject_CallMethod(eraser_of(self), "erase", "(N)", list), problem);
+    copy_problem(PyObject_CallMethod(eraser_of(self), "erase", "(N)", list), problem);
     PyGILState_Release(gil);
     return 0;
 }
 
+/* Asks the adapter for the jobs inside the payload of `job`, and adds them to `out`. */
 static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
                           char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -76,7 +79,7 @@ static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_j
         info ? PyObject_CallMethod(eraser_of(self), "list_embedded", "(N)", info) : NULL;
     jobq_message **messages = items ? core_messages_new(self->state, items) : NULL;
     if (!messages) {
-        describe_exception("cannot read the later jobs inside others", problem);
+        move_exception_to_problem("cannot read the later jobs inside others", problem);
     }
     for (size_t i = 0; messages && messages[i]; i++) {
         jobq_embedded_jobs_add(out, messages[i]);
@@ -96,6 +99,6 @@ PyObject *core_queue_set_eraser(core_queue *self, PyObject *args)
         return NULL;
     }
     jobq_queue_set_eraser(self->queue, &hooks);
-    core_replace(&self->eraser, args);
+    core_replace(&self->eraser, args); /* keeps the eraser and the string hooks.framework alive */
     Py_RETURN_NONE;
 }

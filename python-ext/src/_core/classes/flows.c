@@ -12,11 +12,12 @@
 
 typedef struct {
     core_queue *queue;
-    int kind;
+    int kind; /* a jobq_flow_kind */
     jobq_flow *flow;
-    jobq_message *message;
+    jobq_message *message; /* reused for each member */
 } flow_builder;
 
+/* Sets the then, catch and finally jobs. Each of the three `callbacks` is a job or None. */
 static bool set_callbacks(flow_builder *builder, PyObject *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
@@ -24,14 +25,15 @@ static bool set_callbacks(flow_builder *builder, PyObject *const *callbacks)
             continue;
         }
         jobq_message *message = jobq_flow_callback(builder->flow, (jobq_flow_callback_kind)which);
-        if (!core_member_fill(builder->queue->state, message, callbacks[which])) {
+        if (!core_message_fill_item(builder->queue->state, message, callbacks[which])) {
             return false;
         }
     }
     return true;
 }
 
-/* A member of a graph is the tuple (job, key, list of the keys of its dependencies). */
+/* Adds one member, or raises and returns false. In a chain or batch, `member` is the job. In a
+ * graph, it is the tuple (job, key, list of the keys of its dependencies). */
 static bool add_member(flow_builder *builder, PyObject *member)
 {
     PyObject *job = member, *key_object = NULL, *after_list = NULL;
@@ -49,7 +51,7 @@ static bool add_member(flow_builder *builder, PyObject *member)
     }
 
     jobq_message_reset(builder->message);
-    if (core_member_fill(builder->queue->state, builder->message, job)) {
+    if (core_message_fill_item(builder->queue->state, builder->message, job)) {
         CORE_CALL(builder->queue, rc,
                   jobq_flow_add(builder->flow, builder->message, key, after.names, after.count));
     }
@@ -58,8 +60,9 @@ static bool add_member(flow_builder *builder, PyObject *member)
     return ok;
 }
 
-/* Fires job.pushed for the members that have been stored since the last call. */
-static void fire_stored(flow_builder *builder)
+/* Fires job.pushed for the members that have been stored since the last call. The library stores a
+ * large batch in chunks while members are still being added. */
+static void fire_pushed_events(flow_builder *builder)
 {
     jobq_info *member;
     while (!PyErr_Occurred() && (member = jobq_flow_next_stored(builder->flow))) {
@@ -75,28 +78,30 @@ static void fire_stored(flow_builder *builder)
     }
 }
 
-/* The handle is locked for one member at a time, because the iterator may run any code. */
-static PyObject *store_members(flow_builder *builder, PyObject *members)
+/* Returns the flow's id, or NULL after the first exception. The Queue is locked for one member at a
+ * time, because the iterator may run any code. */
+static PyObject *add_members_and_commit(flow_builder *builder, PyObject *members)
 {
     PyObject *iterator = PyObject_GetIter(members), *member;
     int rc = 0;
     while (iterator && !PyErr_Occurred() && (member = PyIter_Next(iterator))) {
         add_member(builder, member);
         Py_DECREF(member);
-        fire_stored(builder);
+        fire_pushed_events(builder);
     }
     Py_XDECREF(iterator);
     if (!PyErr_Occurred()) {
         CORE_CALL(builder->queue, rc, jobq_flow_commit(builder->flow));
     }
     if (core_check(builder->queue->state, rc)) {
-        fire_stored(builder);
+        fire_pushed_events(builder);
     }
     return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_flow_id(builder->flow));
 }
 
-/* Freeing an incomplete flow uses the store, so it needs the lock. A pending exception is kept. */
-static void end_flow(flow_builder *builder)
+/* Frees the flow and the message. If only a part of the flow was stored, freeing it cancels that
+ * part in the store, so the Queue must be locked. A pending exception is kept. */
+static void free_builder(flow_builder *builder)
 {
     PyObject *type, *value, *traceback;
     PyErr_Fetch(&type, &value, &traceback);
@@ -137,11 +142,11 @@ PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
         } else if (self->on_pushed) {
             jobq_flow_track_members(builder.flow);
         }
-        id = store_members(&builder, members);
+        id = add_members_and_commit(&builder, members);
     }
 
     jobq_conf_free(conf);
-    end_flow(&builder);
+    free_builder(&builder);
     if (PyErr_Occurred()) {
         Py_CLEAR(id);
     }

@@ -2,6 +2,9 @@
  *
  * The Job type, passed to handlers and returned by Queue.reserve(). Its methods are in
  * job_methods.c. jobqueue/_job.py and steps.py add more, so the type is mutable.
+ *
+ * A Job copies its attributes from the library's job (jobq_job) when it is created. They therefore
+ * stay readable after the attempt has ended and the library's job is gone.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -11,6 +14,7 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
+/* Converts comma-separated tags, or NULL, to a list. */
 static PyObject *make_tags(const char *tags)
 {
     PyObject *text, *list;
@@ -40,6 +44,8 @@ static PyObject *make_context(const jobq_job *job)
     return context;
 }
 
+/* Returns the payload and sets *error_out to None. If the payload cannot be decoded, returns None
+ * and sets *error_out to the exception instead of raising it. */
 static PyObject *decode_payload(core_state *state, const jobq_job *job, PyObject **error_out)
 {
     size_t n;
@@ -52,7 +58,7 @@ static PyObject *decode_payload(core_state *state, const jobq_job *job, PyObject
 
 void core_job_copy_numbers(core_job *self)
 {
-    for (int i = 0; i <= JOBQ_JOB_ENQUEUED_AT_MS; i++) {
+    for (int i = 0; i < CORE_JOB_COPIED_NUMBERS; i++) {
         self->numbers[i] = jobq_job_get(self->job, (jobq_job_number)i);
     }
 }
@@ -86,6 +92,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->state = state;
     self->module = Py_NewRef(PyType_GetModule(state->job_type));
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);
+    /* A Queue from using() shares the lock of the Queue that it was made from. */
     self->lock = queue->parent ? &queue->parent->lock : &queue->lock;
     self->job = job;
     self->kind = kind;
@@ -174,11 +181,15 @@ static PyObject *job_repr(core_job *self)
 /* Returns the name of the job's core_job_kind. Raises if the job has ended. */
 static PyObject *job_kind(core_job *self, void *Py_UNUSED(closure))
 {
-    static const char *const names[] = {"handler", "reserved", "event"};
+    static const char *const names[] = {[CORE_JOB_HANDLER] = "handler",
+                                        [CORE_JOB_RESERVED] = "reserved",
+                                        [CORE_JOB_EVENT] = "event"};
     return core_job_check_not_ended(self) ? PyUnicode_FromString(names[self->kind]) : NULL;
 }
 
-/* Returns the JOBQ_INTERRUPT_* that a handler's running job has received, or 0. */
+/* Returns the JOBQ_INTERRUPT_* (a timeout or a forced stop) that the running job has received, or
+ * 0. Jobs that run concurrently as asyncio tasks each have their own value. Otherwise only one job
+ * runs, and the module's state has it. */
 static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
 {
     return PyLong_FromLong(self->concurrent ? self->interrupt : self->state->interrupt);
@@ -212,6 +223,8 @@ static PyMemberDef members[] = {
      "How many consecutive deliveries ended with an expired lease, without using a try."},
     {"fence", NUMBER(JOBQ_JOB_FENCE),
      "A fencing token. It increases with each delivery and is not comparable between jobs."},
+    /* The rest is private to the package; job.h describes the fields. `_renewed` is 1 if the job
+     * was retried manually or replaced by a push. */
     {"_renewed", NUMBER(JOBQ_JOB_RENEWED), NULL},
     {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
     {"_concurrent", T_BOOL, offsetof(core_job, concurrent), READONLY, NULL},

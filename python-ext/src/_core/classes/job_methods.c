@@ -2,7 +2,14 @@
  *
  * The native methods of Job and their docstrings. jobqueue/_job.py adds those that set the outcome.
  *
- * An interrupt is a timeout or a hard stop. A delay of -1 means that none was given.
+ * The methods whose names begin with an underscore are for the package's own Python code. The table
+ * at the end documents the others.
+ *
+ * To settle a job is to store the outcome of its attempt. An interrupt ends a handler early, after
+ * a timeout or a forced stop. A delay of -1 means that none was given.
+ *
+ * A method that calls the store sets `used_store`. The worker then takes the job's lock before it
+ * settles the job, in case another thread is still in such a call.
  */
 #include "classes/steps.h"
 #include "classes/worker.h"
@@ -10,7 +17,8 @@
 
 #include <jobqueue/sys/view.h>
 
-/* Takes the job's lock if `lock` is set, then checks that the job has not ended. */
+/* Takes the job's lock if `lock` is set, then checks that the job has not ended. On failure it
+ * raises and returns false, without the lock. */
 static bool begin_call(core_job *self, bool lock)
 {
     if (lock && !core_lock_acquire(self->lock)) {
@@ -25,8 +33,12 @@ static bool begin_call(core_job *self, bool lock)
     return false;
 }
 
-/* CORE_CALL for a job. Takes its lock only if `always_lock` or job->needs_lock is set. Raises if
- * the job has ended. */
+/* Runs `result = call` without the GIL (Python's global lock). If the job has ended, it raises
+ * instead and leaves `result` unchanged.
+ *
+ * With `always_lock`, it holds the job's lock during the call. Otherwise it does so only if the job
+ * shares the Queue's connection (needs_lock). That suffices for calls which, in a worker's child
+ * process, use no connection. */
 #define JOB_CALL(job, always_lock, result, call)                 \
     do {                                                         \
         const bool locked_ = (always_lock) || (job)->needs_lock; \
@@ -89,7 +101,8 @@ static PyObject *job_set_result(core_job *self, PyObject *args)
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 /* _set_outcome(outcome, delay or None, result): settles a job from Queue.reserve() at once. In a
- * handler, only records the outcome. */
+ * handler, it only notes the outcome, and the worker settles the job after the handler has
+ * returned. */
 static PyObject *job_set_outcome(core_job *self, PyObject *args)
 {
     PyObject *delay, *result;
@@ -144,7 +157,8 @@ static bool require_active(core_job *self, const char *method)
     return !PyErr_Occurred();
 }
 
-/* _log(bytes). The GIL keeps the calls of several threads apart. */
+/* _log(bytes) appends a message to the job's log. Calls must not overlap, which holding the GIL
+ * ensures. */
 static PyObject *job_log(core_job *self, PyObject *args)
 {
     const char *message;
@@ -167,7 +181,8 @@ static PyObject *job_add_hidden_value(core_job *self, PyObject *args)
     return PyBool_FromLong(jobq_job_add_hidden_value(self->job, (jobq_slice){value, (size_t)n}));
 }
 
-/* _mask(bytes) returns the text with "***" in place of those values and of revealed secrets. */
+/* _mask(bytes) returns the text with "***" in place of those values and of the secrets that the
+ * application has decrypted. */
 static PyObject *job_mask(core_job *self, PyObject *args)
 {
     const char *text;
@@ -209,6 +224,7 @@ static PyObject *job_execute_fenced(core_job *self, PyObject *value)
     return core_check(self->state, rc) ? core_param_make(&result) : NULL;
 }
 
+/* _throttle(delay) pauses the jobs that have this job's group or, if it has none, its name. */
 static PyObject *job_throttle(core_job *self, PyObject *delay)
 {
     int64_t ms;
@@ -225,7 +241,7 @@ static PyObject *job_revise(core_job *self, PyObject *item)
 {
     jobq_message *message = jobq_message_new();
     int rc = 0;
-    if (core_member_fill(self->state, message, item) && require_active(self, "revise")) {
+    if (core_message_fill_item(self->state, message, item) && require_active(self, "revise")) {
         JOB_CALL(self, /* always_lock */ true, rc, jobq_job_revise(self->job, message));
     }
     PyObject *none = core_none_or_raise(self->state, rc);
@@ -233,6 +249,7 @@ static PyObject *job_revise(core_job *self, PyObject *item)
     return none;
 }
 
+/* _mark_timed_out() makes the history and the metrics show this attempt as a timeout. */
 static PyObject *job_mark_timed_out(core_job *self, PyObject *Py_UNUSED(ignored))
 {
     if (!require_active(self, "_mark_timed_out")) {
@@ -242,7 +259,8 @@ static PyObject *job_mark_timed_out(core_job *self, PyObject *Py_UNUSED(ignored)
     Py_RETURN_NONE;
 }
 
-/* _done_statement(JOBQ_PLACEHOLDER_*, result) */
+/* _done_statement(JOBQ_PLACEHOLDER_*, result) returns the (SQL, parameters) with which the
+ * application completes the job inside its own transaction. */
 static PyObject *job_done_statement(core_job *self, PyObject *args)
 {
     PyObject *result;
@@ -266,7 +284,8 @@ static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-/* _result_of(key or None) */
+/* _result_of(key or None) returns the result of another job in this job's flow (its chain, batch or
+ * graph). None means the previous job of a chain. */
 static PyObject *job_result_of(core_job *self, PyObject *key_object)
 {
     core_str_arg key = {.name = "key", .optional = true};
@@ -287,7 +306,8 @@ static PyObject *job_result_of(core_job *self, PyObject *key_object)
 }
 
 /* _add_members(tuple of jobs) adds jobs to this job's flow. If the handler has a transaction open
- * on the store's database, they are added in that transaction, through a view (view.c). */
+ * on the store's database, they are added in that transaction, through a view: a Queue that uses
+ * the application's connection. */
 static PyObject *job_add_members(core_job *self, PyObject *items)
 {
     const size_t count = (size_t)PyTuple_Size(items);
@@ -298,21 +318,21 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
     }
 
     PyObject *get_view = self->queue->current_view;
-    PyObject *found = get_view ? PyObject_CallNoArgs(get_view) : Py_NewRef(Py_None);
-    core_queue *view = (core_queue *)found;
+    PyObject *view_or_none = get_view ? PyObject_CallNoArgs(get_view) : Py_NewRef(Py_None);
+    core_queue *view = (core_queue *)view_or_none;
     int rc = 0;
     self->used_store = true;
-    if (found == Py_None) {
+    if (view_or_none == Py_None) {
         JOB_CALL(self, /* always_lock */ true, rc,
                  jobq_job_add_members(self->job, messages, count));
-    } else if (found && core_queue_lock(view)) {
+    } else if (view_or_none && core_queue_lock(view)) {
         JOB_CALL(self, /* always_lock */ true, rc,
                  jobq_view_add_members(view->queue, self->job, messages, count));
         core_queue_unlock(view);
     }
 
     PyObject *none = core_none_or_raise(self->state, rc);
-    Py_XDECREF(found);
+    Py_XDECREF(view_or_none);
     core_messages_free(messages);
     return none;
 }
@@ -333,7 +353,8 @@ static PyObject *job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
     return core_none_or_raise(self->state, rc);
 }
 
-/* Returns 1, 0, or -1 after raising. May query the store, unless this is a pool's child process. */
+/* Returns 1 if the job was cancelled or its lease was lost, 0 if not, or -1 after raising. May
+ * query the store, unless this is a worker's child process. */
 static int poll_cancelled(core_job *self)
 {
     bool cancelled = false;
@@ -364,13 +385,16 @@ static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(ar
             PyObject_CallFunction(core_imported(self->state, CORE_INTERRUPTION), "s", code));
     }
 
+    /* A job that runs as one of several asyncio tasks keeps track of its own interrupt. */
     const int kind = self->concurrent ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
     if (kind != JOBQ_INTERRUPT_NONE) {
         self->interrupt = kind;
         return core_raise_interrupt(self->state, kind, self->job);
     }
 
-    const bool is_in_handler = self->state->job == self->job && self->state->protected_depth > 0;
+    /* Any other job is interrupted through the module's state, and only while its handler runs. */
+    const bool is_in_handler =
+        self->state->job == self->job && self->state->interruptible_depth > 0;
     if (is_in_handler && !core_interrupt_deliver(self->state)) {
         return NULL;
     }

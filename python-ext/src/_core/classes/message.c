@@ -2,6 +2,9 @@
  *
  * Fills a jobq_message, the library's description of a job to push, with the name, payload,
  * options, context and guard (a condition that the store checks atomically with the push).
+ *
+ * The context is a dict of strings, such as trace ids, that is stored with the job. A function that
+ * fails returns false or NULL with an exception set.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -41,8 +44,9 @@ static bool set_context(core_state *state, jobq_message *message, PyObject *cont
     return true;
 }
 
-/* PROPAGATORS maps the module name of a tracing library to a function that returns its current
- * trace as a dict. Only the libraries that the application has imported are asked. */
+/* Adds the current distributed trace to the context. PROPAGATORS maps the module name of a tracing
+ * library to a function that returns its current trace as a dict. Only the libraries that the
+ * application has imported are asked. */
 bool core_message_add_trace(core_state *state, jobq_message *message)
 {
     Py_ssize_t position = 0;
@@ -58,7 +62,9 @@ bool core_message_add_trace(core_state *state, jobq_message *message)
         if (!added && !PyErr_ExceptionMatches(PyExc_ValueError)) {
             return false;
         }
-        PyErr_Clear(); /* the caller has chosen a trace, or the context is full */
+        /* A ValueError means that the caller has set these keys itself, or that the context is
+         * full. The job is then pushed without this trace. */
+        PyErr_Clear();
     }
     return true;
 }
@@ -82,7 +88,8 @@ static bool equals_ascii(PyObject *name, const char *ascii)
     return PyUnicode_Check(name) && PyUnicode_CompareWithASCIIString(name, ascii) == 0;
 }
 
-/* `guard` and `context` are not in the library's option table. */
+/* Sets one keyword option of a push. `guard` and `context` have their own setters, because they are
+ * not in the library's option table. */
 static bool set_option(core_state *state, jobq_message *message, PyObject *name, PyObject *value)
 {
     if (equals_ascii(name, "context")) {
@@ -95,18 +102,20 @@ static bool set_option(core_state *state, jobq_message *message, PyObject *name,
 }
 
 /* These keyword arguments of push() are not options. */
-static bool is_parameter(PyObject *name)
+static bool is_name_or_payload(PyObject *name)
 {
     return equals_ascii(name, "name") || equals_ascii(name, "payload");
 }
 
+/* Sets the options in a dict, which may be NULL. `from_kwargs` means that the dict has all keyword
+ * arguments of push(), and so may include the name and the payload. */
 static bool set_options(core_state *state, jobq_message *message, PyObject *options,
                         bool from_kwargs)
 {
     Py_ssize_t position = 0;
     PyObject *name, *value;
     while (options && PyDict_Next(options, &position, &name, &value)) {
-        if (from_kwargs && is_parameter(name)) {
+        if (from_kwargs && is_name_or_payload(name)) {
             continue;
         }
         if (!set_option(state, message, name, value)) {
@@ -147,7 +156,10 @@ static bool fill_from_tuple(core_state *state, jobq_message *message, PyObject *
            core_message_add_trace(state, message);
 }
 
-bool core_member_fill(core_state *state, jobq_message *message, PyObject *item)
+/* Fills a message from one item of a list of jobs: a job name, a tuple (name, payload, options), or
+ * a @task function. A NULL `message` means that the caller failed to create it, and raises that
+ * error. */
+bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *item)
 {
     if (!message) {
         core_raise_last(state);
@@ -174,7 +186,7 @@ jobq_message **core_messages_new(core_state *state, PyObject *items)
     }
     for (Py_ssize_t i = 0; messages && i < PyTuple_Size(items); i++) {
         messages[i] = jobq_message_new();
-        if (!core_member_fill(state, messages[i], PyTuple_GetItem(items, i))) {
+        if (!core_message_fill_item(state, messages[i], PyTuple_GetItem(items, i))) {
             core_messages_free(messages);
             return NULL;
         }
@@ -190,6 +202,8 @@ void core_messages_free(jobq_message **messages)
     PyMem_Free(messages);
 }
 
+/* validate_task(name, push_options, handler_options) raises if an argument of @task is invalid. It
+ * builds a message and the handler's options only to check them, and discards both. */
 PyObject *core_validate_task(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);

@@ -8,7 +8,8 @@
 
 #include <jobqueue/sys/pools.h>
 
-/* check_pool(name, queues, options) -> the queues as a list */
+/* check_pool(name, queues, options) raises if the pool is invalid, and returns its queues as a
+ * list. */
 PyObject *core_check_pool(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
@@ -28,7 +29,8 @@ PyObject *core_check_pool(PyObject *module, PyObject *args)
     return list;
 }
 
-/* start_pools(names) -> (True, the index of this process's pool) or (False, exit code) */
+/* start_pools(names) returns (True, the index of the pool to run) in a pool's process. In the
+ * supervisor, it blocks until the pools have ended and returns (False, exit code). */
 PyObject *core_start_pools(PyObject *module, PyObject *list)
 {
     core_names names;
@@ -36,7 +38,7 @@ PyObject *core_start_pools(PyObject *module, PyObject *list)
     if (!core_names_read(&names, list, "pools")) {
         return NULL;
     }
-    jobq_mask_process_title();
+    jobq_mask_process_title(); /* hides DSN passwords from `ps` */
     int rc;
     WITHOUT_GIL(rc = jobq_pools_start(names.names, names.count, &result));
     core_names_free(&names);

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.push() and the chunks of push_many(). Each job is described by a
- * jobq_message, which is filled while holding the GIL (message.c) and sent without it. Each Queue
- * caches one message for reuse.
+ * Queue.push() and the chunks of push_many(). Each job is described by a jobq_message, which is
+ * filled while holding Python's global lock (message.c) and sent without it. Each Queue caches one
+ * message for reuse.
  */
 #include "classes/queue.h"
 
 #include <jobqueue/sys/bulk.h>
 
+/* Returns an empty message. The cached one is taken out of the Queue while it is in use, so that a
+ * push in another thread creates its own. */
 static jobq_message *acquire_message(core_queue *self)
 {
     jobq_message *message = self->message;
@@ -32,6 +34,7 @@ static void release_message(core_queue *self, jobq_message *message)
     }
 }
 
+/* Calls the listeners of the event job.pushed. Returns false if that raised. */
 static bool fire_pushed(core_queue *self, const jobq_message *message, PyObject *name)
 {
     PyObject *unused = PyObject_CallFunction(self->on_pushed, "sOs", jobq_message_id(message), name,
@@ -42,7 +45,8 @@ static bool fire_pushed(core_queue *self, const jobq_message *message, PyObject 
 
 /* ---- single push ----------------------------------------------------------------------------- */
 
-/* Sets *value from a keyword argument, unless it was also passed by position. */
+/* Sets *value from the keyword argument `key`, if there is one. Raises and returns false if *value
+ * was already passed by position. */
 static bool read_keyword(PyObject *kwargs, const char *key, PyObject **value)
 {
     PyObject *found = kwargs ? PyDict_GetItemString(kwargs, key) : NULL;
@@ -67,7 +71,8 @@ static bool read_arguments(PyObject *args, PyObject *kwargs, PyObject **name, Py
     return *name != NULL;
 }
 
-/* Returns the job's id. job.pushed is not fired for a job that already existed. */
+/* Pushes the message and returns the job's id. job.pushed is not fired for a job that already
+ * existed. */
 static PyObject *send_message(core_queue *self, jobq_message *message, PyObject *name)
 {
     int rc = 0;
@@ -102,11 +107,12 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
 
 /* ---- push_many() ----------------------------------------------------------------------------- */
 
-/* One item is (name,), (name, payload) or (name, payload, {option: value}). */
+/* The jobs that push_many() passes in one call, and their results. An item is (name,), (name,
+ * payload) or (name, payload, {option: value}). */
 typedef struct {
     core_queue *queue;
     PyObject *items, *results; /* lists of the same length */
-    jobq_bulk *bulk;
+    jobq_bulk *bulk;           /* the unsent messages, each with the index of its item */
 } push_chunk;
 
 /* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
@@ -130,10 +136,11 @@ static bool send_pending(push_chunk *chunk)
     return ok;
 }
 
-static bool add_item(push_chunk *chunk, Py_ssize_t i)
+/* Adds the i-th item to the unsent messages. Returns false only if the whole call must fail. */
+static bool add_and_send_if_full(push_chunk *chunk, Py_ssize_t i)
 {
     jobq_message *message = jobq_bulk_next(chunk->bulk);
-    if (core_member_fill(chunk->queue->state, message, PyList_GetItem(chunk->items, i))) {
+    if (core_message_fill_item(chunk->queue->state, message, PyList_GetItem(chunk->items, i))) {
         const bool is_full = jobq_bulk_add(chunk->bulk, i);
         return is_full ? send_pending(chunk) : true;
     }
@@ -158,7 +165,7 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
     }
 
     for (Py_ssize_t i = 0; ok && i < total; i++) {
-        ok = add_item(&chunk, i);
+        ok = add_and_send_if_full(&chunk, i);
     }
     if (!ok || !send_pending(&chunk)) {
         Py_CLEAR(chunk.results);

@@ -4,7 +4,11 @@
  * jobqueue/_admin.py adds the administrative methods, and jobqueue/queue.py listeners and asyncio.
  *
  * The handle (jobq_queue) is the library's connection to the store. It is not thread-safe, so each
- * call holds the lock. The fork generation is different in every forked process.
+ * call holds the lock. A lock remembers jobq_fork_generation(), a number that changes with each
+ * fork, to notice that it was inherited from another process.
+ *
+ * A Queue that has a `parent` is a view, which Queue.using() creates to push through the
+ * application's database connection. It shares its parent's lock.
  */
 #include "classes/queue.h"
 #include "classes/queue_doc.h"
@@ -90,6 +94,8 @@ void core_queue_unlock(core_queue *self)
     core_lock_release(self->parent ? &self->parent->lock : &self->lock);
 }
 
+/* Lets other threads use the Queue while a worker in this process waits for jobs. They may push a
+ * job, so core_lock_release() wakes `idle_worker`. core_queue_relock() ends this state. */
 void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker)
 {
     self->lock.idle_worker = idle_worker;
@@ -104,6 +110,8 @@ void core_queue_relock(core_queue *self)
     self->lock.idle_worker = NULL;
 }
 
+/* Empties the module's list of Queues before the module is freed, so that a Queue that is freed
+ * later does not touch the list. */
 void core_queues_detach(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
@@ -112,9 +120,9 @@ void core_queues_detach(core_state *state)
     state->queues = NULL;
 }
 
-/* Skips a Queue that another thread is using, because that thread may be waiting for a job
- * indefinitely. Leaving it connected is safe: a child opens its own connection instead of using the
- * inherited one. */
+/* Closes the connections of all Queues before a worker forks. It skips a Queue that another thread
+ * is using, because that thread may be waiting for a job indefinitely. Leaving it connected is
+ * safe: a child opens its own connection instead of using the inherited one. */
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
@@ -144,6 +152,8 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
         return NULL;
     }
 
+    /* Insert the Queue at the head of the module's list. `link` is the address of the pointer that
+     * points to a Queue, which lets queue_dealloc() remove it without a search. */
     self->next = self->state->queues;
     self->link = &self->state->queues;
     if (self->next) {
@@ -256,7 +266,9 @@ core_queue *core_queue_clone(core_queue *self)
         return NULL;
     }
     if (self->eraser) {
-        Py_XDECREF(core_queue_set_eraser(copy, self->eraser)); /* these arguments are valid */
+        /* Copy the framework's callbacks for erasing jobs (eraser.c). This cannot fail, because the
+         * same arguments were accepted for `self`. */
+        Py_XDECREF(core_queue_set_eraser(copy, self->eraser));
     }
     return copy;
 }
@@ -267,6 +279,8 @@ static PyObject *queue_clone(core_queue *self, PyObject *Py_UNUSED(args))
     return (PyObject *)core_queue_clone(self);
 }
 
+/* Keeps a test from pushing to a real store by accident. While a JobTester (the package's test
+ * helper) is active, only a Queue in memory may push. */
 bool core_queue_check_may_push(core_queue *self)
 {
     if (!core_queue_check_initialized(self)) {
@@ -282,7 +296,7 @@ bool core_queue_check_may_push(core_queue *self)
     return true;
 }
 
-static PyObject *queue_on_pushed(core_queue *self, PyObject *callable)
+static PyObject *queue_set_on_pushed(core_queue *self, PyObject *callable)
 {
     core_replace(&self->on_pushed, callable);
     Py_RETURN_NONE;
@@ -301,7 +315,8 @@ static PyObject *queue_counters(core_queue *self, PyObject *Py_UNUSED(args))
 
 /* ---- the type -------------------------------------------------------------------------------- */
 
-/* `closure` is the library's getter, from the last column of the table below. */
+/* Implements the string attributes. `closure` is the library's getter, from the last column of the
+ * table below. */
 static PyObject *get_string(core_queue *self, void *closure)
 {
     const char *(*get)(const jobq_queue *) = closure;
@@ -323,7 +338,7 @@ static PyMethodDef methods[] = {
     {"_view", METHOD(core_queue_view), METH_VARARGS, NULL},
     {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},
     {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},
-    {"_on_pushed", METHOD(queue_on_pushed), METH_O, NULL},
+    {"_on_pushed", METHOD(queue_set_on_pushed), METH_O, NULL},
     {"_reserve", METHOD(core_queue_reserve), METH_VARARGS, NULL},
     {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"_store_flow", METHOD(core_queue_store_flow), METH_VARARGS, NULL},

@@ -3,6 +3,9 @@
  * The native part of jobqueue.Queue: a handle (the library's connection to the store) and the lock
  * that makes it thread-safe. An inline worker, which runs jobs in the calling process, also takes
  * that lock.
+ *
+ * A view is a Queue from Queue.using(), which pushes through the application's database connection.
+ * The GIL is Python's global interpreter lock.
  */
 #ifndef JOBQUEUE_PYTHON_QUEUE_H
 #define JOBQUEUE_PYTHON_QUEUE_H
@@ -25,22 +28,24 @@ struct core_queue {
     PyObject ob_base; /* the header of every Python object */
     core_state *state;
     jobq_queue *queue;
-    core_queue *next, **link; /* position in state->queues */
-    jobq_message *message;    /* reused by the next push; NULL while in use */
-    core_lock lock;           /* library handles are not thread-safe */
-    PyObject *on_pushed;      /* callable (id, name, queue[, info]), or NULL */
-    /* A callable that returns the view of the caller's open transaction or None, or NULL. It is
-     * used by Job.add_members(). */
+    /* The list state->queues. `link` is the address of the pointer that points to this Queue. */
+    core_queue *next, **link;
+    jobq_message *message; /* reused by the next push; NULL while in use */
+    core_lock lock;        /* library handles are not thread-safe */
+    PyObject *on_pushed;   /* fires job.pushed, given (id, name, queue[, info]); or NULL */
+    /* NULL, or a callable for Job.add_members(). It returns a view if the caller has a transaction
+     * open, and otherwise None. */
     PyObject *current_view;
-    PyObject *eraser; /* the arguments of _set_eraser(), which the handle borrows, or NULL */
-    /* Set in a view, which pushes through the application's database connection (view.c): */
+    PyObject *eraser; /* NULL, or (framework name, object that erases its data); see eraser.c */
+    /* Set only in a view (view.c): */
     core_queue *parent; /* the Queue on which using() was called */
     PyObject *execute;  /* runs an SQL statement on that connection */
 };
 
 /* Raises and returns false if the constructor was not called. */
 bool core_queue_check_initialized(core_queue *self);
-/* Also raises if a JobTester is active and the store is not in memory. */
+/* Like core_queue_check_initialized(), but also keeps a test that uses JobTester from pushing to a
+ * real store. */
 bool core_queue_check_may_push(core_queue *self);
 /* Locks the handle, which for a view is its parent's. */
 bool core_queue_lock(core_queue *self);
@@ -70,14 +75,15 @@ void core_queues_detach(core_state *state);
 /* The same for a call that returns a value. If locking fails, `result` is unchanged. */
 #define CORE_CALL(queue, result, call) CORE_RUN(queue, result = (call))
 
-/* If `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
+/* Sets the name, payload and options of a job to push. `payload` and `options` may be NULL. If
+ * `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs);
 /* Adds the current trace to the context; see PROPAGATORS in jobqueue/_tracing.py. */
 bool core_message_add_trace(core_state *state, jobq_message *message);
-/* Fills a message from a name, a task without arguments, or an item like those of push_many(). If
+/* Fills a message from a name, a task without arguments, or a tuple (name, payload, options). If
  * `message` is NULL, raises the error of the library call that should have returned it. */
-bool core_member_fill(core_state *state, jobq_message *message, PyObject *item);
+bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *item);
 /* Returns a NULL-terminated array with a message for each such item of a tuple. */
 jobq_message **core_messages_new(core_state *state, PyObject *items);
 void core_messages_free(jobq_message **messages); /* accepts NULL */

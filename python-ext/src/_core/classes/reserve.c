@@ -4,7 +4,8 @@
  */
 #include "classes/job.h"
 
-/* _reserve(queues, lease) -> None, or (Job, decoding error or None) */
+/* _reserve(queues, lease) returns None if no job is ready. Otherwise it returns (Job, error), where
+ * `error` is None or the exception from decoding the payload. */
 PyObject *core_queue_reserve(core_queue *self, PyObject *args)
 {
     PyObject *queues, *lease, *error;
@@ -20,7 +21,7 @@ PyObject *core_queue_reserve(core_queue *self, PyObject *args)
 
     CORE_CALL(self, rc, jobq_queue_reserve(self->queue, names.names, names.count, lease_ms, &job));
     core_names_free(&names);
-    if (rc <= 0) {
+    if (rc <= 0) { /* no job is ready, or the call failed */
         return core_none_or_raise(self->state, rc);
     }
     PyObject *object = core_job_make(self, job, CORE_JOB_RESERVED, &error);

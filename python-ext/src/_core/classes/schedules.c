@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores and previews schedules, which push a job periodically. jobqueue/queue.py and worker.py
- * have the public methods, and schedules.h gives the Python signature of each function here.
+ * have the public methods.
  */
 #include "classes/schedules.h"
 
@@ -40,6 +40,7 @@ static void free_definition(definition *schedule)
     jobq_conf_free(schedule->conf);
 }
 
+/* Creates or updates a schedule in the store. Returns whether anything changed. */
 PyObject *core_queue_schedule(core_queue *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -60,6 +61,7 @@ PyObject *core_queue_schedule(core_queue *self, PyObject *args)
     return ok ? PyBool_FromLong(rc != JOBQ_SCHEDULE_UNCHANGED) : NULL;
 }
 
+/* Declares a schedule, which the worker stores when it starts. */
 PyObject *core_worker_schedule(core_worker *self, PyObject *args)
 {
     PyObject *job, *options;
@@ -76,6 +78,7 @@ PyObject *core_worker_schedule(core_worker *self, PyObject *args)
     return result;
 }
 
+/* Stores the declared schedules now, for tests. */
 PyObject *core_worker_store_schedules(core_worker *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -93,10 +96,11 @@ static PyObject *make_runs(core_state *state, const int64_t *runs, int count)
     return list;
 }
 
+/* Returns the next `count` times after `after` at which a schedule with these options would run. */
 PyObject *core_preview_schedule(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
-    core_int_arg count = {"count", 0};
+    core_int_arg count = {.name = "count"};
     PyObject *options, *after;
     int64_t runs[JOBQ_SCHEDULE_MAX_RUNS];
     jobq_token time;

@@ -9,7 +9,11 @@
  *
  * Most methods return the step as a tuple: (state name, handle, has a value, value, error class,
  * error message, error location, error trace, child id, idempotency key, has a result, result). The
- * handle identifies a running step in later calls.
+ * handle identifies a running step in later calls. The value is the step's outcome or its last
+ * checkpoint. The result is set only for an undo, and is what the step's function had returned.
+ *
+ * Other steps sleep, wait for a signal (a named value that is sent to the job), or call child jobs.
+ * They suspend the job: its run ends, and a later run continues it.
  */
 #include "classes/steps.h"
 
@@ -17,19 +21,21 @@
 
 #include <string.h>
 
-static PyObject *make_value(core_state *state, jobq_step_value value)
+static PyObject *decode_or_none(core_state *state, jobq_step_value value)
 {
     return value.body ? core_decode(state, value.format, value.body, value.n, NULL)
                       : Py_NewRef(Py_None);
 }
 
-static jobq_step_value value_of(PyObject *bytes)
+static jobq_step_value borrow_step_value(PyObject *bytes)
 {
     return (jobq_step_value){PyBytes_AsString(bytes), (size_t)PyBytes_Size(bytes),
                              JOBQ_FORMAT_MSGPACK};
 }
 
-static PyObject *make_step(core_job *self, const jobq_step *step)
+/* Returns the tuple that the header describes. Only a function or an undo that is about to run gets
+ * an idempotency key. */
+static PyObject *make_step_tuple(core_job *self, const jobq_step *step)
 {
     char key[JOBQ_STEP_KEY_SIZE] = "";
     const bool is_about_to_run = step->state == JOBQ_STEP_RUNNING || step->state == JOBQ_STEP_UNDO;
@@ -38,8 +44,8 @@ static PyObject *make_step(core_job *self, const jobq_step *step)
         return NULL;
     }
 
-    PyObject *value = make_value(self->state, step->value);
-    PyObject *result = value ? make_value(self->state, step->result) : NULL;
+    PyObject *value = decode_or_none(self->state, step->value);
+    PyObject *result = value ? decode_or_none(self->state, step->result) : NULL;
     if (!result) {
         Py_XDECREF(value);
         return NULL;
@@ -55,8 +61,8 @@ static PyObject *make_step(core_job *self, const jobq_step *step)
 
 /* ---- in a handler ---------------------------------------------------------------------------- */
 
-/* Takes the job's lock. That serializes the steps of a job, and keeps it from being settled while
- * another thread reads one. */
+/* Takes the job's lock. That serializes the steps of a job, and keeps the worker from ending the
+ * job while another thread reads a step. Returns false after raising. */
 static bool lock_job(core_job *self)
 {
     if (self->kind == CORE_JOB_EVENT) {
@@ -90,21 +96,24 @@ static bool lock_job_for_step(core_job *self)
     return true;
 }
 
-/* Sets `result` to the tuple for `step` after the call, or leaves it NULL after an error. */
-#define STEP_CALL(job, step, result, call)        \
-    do {                                          \
-        int rc_;                                  \
-        if (lock_job_for_step(job)) {             \
-            WITHOUT_GIL(rc_ = (call));            \
-            if (core_check((job)->state, rc_)) {  \
-                result = make_step(job, &(step)); \
-            }                                     \
-            core_job_copy_numbers(job);           \
-            core_lock_release((job)->lock);       \
-        }                                         \
+/* Runs `call`, a library call that fills `step`, with the job locked. Sets `result` to the step's
+ * tuple, or leaves it NULL after raising. The Job's counters are copied again, because storing a
+ * step resets some of them. */
+#define STEP_CALL(job, step, result, call)              \
+    do {                                                \
+        int rc_;                                        \
+        if (lock_job_for_step(job)) {                   \
+            WITHOUT_GIL(rc_ = (call));                  \
+            if (core_check((job)->state, rc_)) {        \
+                result = make_step_tuple(job, &(step)); \
+            }                                           \
+            core_job_copy_numbers(job);                 \
+            core_lock_release((job)->lock);             \
+        }                                               \
     } while (0)
 
-/* _step_begin(name, options, the Step if it has an undo or None) */
+/* _step_begin(name, options, undoable) begins a step, or returns its stored outcome. `undoable` is
+ * truthy if the step has an undo. */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -125,7 +134,9 @@ PyObject *core_job_step_begin(core_job *self, PyObject *args)
     return result;
 }
 
-static PyObject *store_value(core_job *self, PyObject *args, const char *root,
+/* Parses the arguments (handle, value), and passes the encoded value of that running step to
+ * `store`. */
+static PyObject *store_value(core_job *self, PyObject *args, const char *name_in_errors,
                              int (*store)(jobq_job *, jobq_step *, jobq_step_value))
 {
     Py_ssize_t handle;
@@ -133,18 +144,19 @@ static PyObject *store_value(core_job *self, PyObject *args, const char *root,
     if (!PyArg_ParseTuple(args, "nO", &handle, &object)) {
         return NULL;
     }
-    PyObject *bytes = core_encode_bytes(self->state, object, root);
+    PyObject *bytes = core_encode_bytes(self->state, object, name_in_errors);
     if (!bytes) {
         return NULL;
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
-    const jobq_step_value value = value_of(bytes);
+    const jobq_step_value value = borrow_step_value(bytes);
     STEP_CALL(self, step, result, store(self->job, &step, value));
     Py_DECREF(bytes);
     return result;
 }
 
-/* _step_checkpoint(handle, cursor) */
+/* _step_checkpoint(handle, cursor) stores the position from which a later run continues the
+ * step. */
 PyObject *core_job_step_checkpoint(core_job *self, PyObject *args)
 {
     return store_value(self, args, "cursor", jobq_job_step_checkpoint);
@@ -169,7 +181,8 @@ PyObject *core_job_step_done_without_result(core_job *self, PyObject *args)
     return result;
 }
 
-/* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) */
+/* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) stores
+ * the exception of a step's function. A final failure is not retried. */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
@@ -188,7 +201,7 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
-    failure.code = value_of(bytes);
+    failure.code = borrow_step_value(bytes);
     failure.is_final = is_final;
     failure.options = conf;
     if (conf) {
@@ -259,6 +272,8 @@ PyObject *core_job_wait_for(core_job *self, PyObject *args)
     return result ? Py_BuildValue("(Nn)", result, (Py_ssize_t)index) : NULL;
 }
 
+/* Pushes the child jobs, unless an earlier run has done so. Returns (the call's step, a list with
+ * the outcome of each child job as a step). The list is empty until they have all ended. */
 static PyObject *call_children(core_job *self, const char *name, const jobq_call *call,
                                jobq_step *children)
 {
@@ -271,24 +286,25 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
     core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
-    const bool has_children = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
-    for (size_t i = 0; list && has_children && i < call->count; i++) {
-        core_list_add(&list, make_step(self, &children[i]));
+    const bool has_outcomes = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
+    for (size_t i = 0; list && has_outcomes && i < call->count; i++) {
+        core_list_add(&list, make_step_tuple(self, &children[i]));
     }
 
     /* The call's own value and result would only repeat the children's results, so they are not
- * decoded. In an undo, the value is a checkpoint and is needed. */
+     * decoded. In an undo, the value is a checkpoint and is needed. */
     step.result = (jobq_step_value){0};
     if (step.state != JOBQ_STEP_UNDO) {
         step.value = (jobq_step_value){0};
     }
-    PyObject *result = list ? Py_BuildValue("(NN)", make_step(self, &step), list) : NULL;
+    PyObject *result = list ? Py_BuildValue("(NN)", make_step_tuple(self, &step), list) : NULL;
     core_lock_release(self->lock);
     return result;
 }
 
-/* _call(name, tuple of jobs, keys as bytes, timeout or None, options of the undo, the Step if it
- * has an undo or None) -> (step, the children's steps) */
+/* _call(name, tuple of jobs, keys, timeout or None, options of the undo, undoable) runs child jobs,
+ * and returns what call_children() does. `keys` are bytes that identify the jobs, to detect that a
+ * later run passes others. The public methods call the timeout `within`. */
 PyObject *core_job_call(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -332,6 +348,7 @@ PyObject *core_job_is_suspended(core_job *self, PyObject *Py_UNUSED(unused))
 
 /* ---- undoing a job --------------------------------------------------------------------------- */
 
+/* _commit() marks a point of no return: the steps so far are never undone. */
 PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
 {
     jobq_step step = {0};
@@ -340,6 +357,7 @@ PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
     return result;
 }
 
+/* _give_up() makes the pending undos run first if this attempt fails the job for good. */
 PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
 {
     if (!core_job_check_not_ended(self)) {
@@ -349,7 +367,8 @@ PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
     Py_RETURN_NONE;
 }
 
-/* _suspend_to_undo(outcome) */
+/* _suspend_to_undo(outcome) suspends a failing job so that its pending undos run. Returns whether
+ * it has done so. */
 PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
 {
     int outcome, rc;
@@ -372,7 +391,9 @@ PyObject *core_job_is_undoing(core_job *self, PyObject *Py_UNUSED(unused))
     return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
 }
 
-/* _check_undos() -> None, or (is undone, reason, error class, message, trace) */
+/* _check_undos() is called after the handler has ended. If the job must now fail, for example
+ * because its last undo has run, it returns (whether all undos ran, reason, error class, message,
+ * trace). Otherwise it returns None. */
 PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
 {
     jobq_undo_end end;
@@ -392,7 +413,8 @@ PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
-/* _signal(id, name, value, key or None) */
+/* _signal(id, name, value, idempotency key or None) sends a signal to a job. Returns False if the
+ * job has already ended. */
 PyObject *core_queue_signal(core_queue *self, PyObject *args)
 {
     core_str_arg id = {.name = "id"}, name = {.name = "name"};
@@ -407,7 +429,7 @@ PyObject *core_queue_signal(core_queue *self, PyObject *args)
     if (!bytes) {
         return NULL;
     }
-    const jobq_step_value value = value_of(bytes);
+    const jobq_step_value value = borrow_step_value(bytes);
     CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key.p));
     Py_DECREF(bytes);
     return core_check(self->state, rc) ? PyBool_FromLong(rc != JOBQ_SIGNAL_JOB_ENDED) : NULL;

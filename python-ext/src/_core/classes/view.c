@@ -12,7 +12,8 @@
 
 #include <jobqueue/sys/view.h>
 
-/* `values` is a list of bytes and None. */
+/* Passes a statement's result to the library. `values` is a flat list with the columns of all rows,
+ * each as bytes or None. Returns false after raising. */
 static bool add_values(jobq_rows *rows, PyObject *values)
 {
     const Py_ssize_t count = PyList_Size(values);
@@ -25,17 +26,20 @@ static bool add_values(jobq_rows *rows, PyObject *values)
         }
         jobq_rows_add(rows, p, (size_t)n);
     }
-    return count >= 0;
+    return count >= 0; /* -1 if `values` is not a list */
 }
 
-/* The statement may wait for a transaction in another thread, which must be able to push before it
- * commits. The lock is therefore released. An exception that is already set is kept. */
+/* Runs a statement on the application's connection and adds its result to `rows`. If it fails, this
+ * returns false and leaves the exception set, so that the push raises it.
+ *
+ * If the library recovers from such a failure, it calls this function with `statement` NULL to
+ * discard the exception. KeyboardInterrupt and the like are kept, and the result is then false. */
 static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *rows)
 {
     core_queue *view = user_data;
     const PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *type, *value, *traceback;
-    if (!statement) { /* the library has recovered from the failure of an earlier statement */
+    if (!statement) {
         const bool may_discard = PyErr_ExceptionMatches(PyExc_Exception);
         if (may_discard) {
             PyErr_Clear();
@@ -44,7 +48,10 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
         return may_discard;
     }
 
+    /* This statement may clean up after a failed one, whose exception must be kept. */
     PyErr_Fetch(&type, &value, &traceback);
+    /* The statement may wait for another thread's transaction, and that thread may need the lock to
+     * push before it commits. */
     core_queue_unlock(view);
     PyObject *arguments = core_statement_make(statement);
     PyObject *values = arguments ? PyObject_CallObject(view->execute, arguments) : NULL;
@@ -61,7 +68,9 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     return ok;
 }
 
-/* Queue._view(execute, placeholders, connection_id, in_transaction). Use it in one thread. */
+/* Queue._view(execute, placeholders, connection_id, in_transaction) creates a view, which only one
+ * thread may use. `placeholders` is the parameter style of the database client. `connection_id`
+ * lets the library check only once that a connection leads to the store's database. */
 PyObject *core_queue_view(core_queue *self, PyObject *args)
 {
     PyObject *callable;
@@ -88,8 +97,8 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
     return (PyObject *)view;
 }
 
-/* Queue._join_with(callable). The callable returns the view of the caller's open transaction, or
- * None. Job.add_members() pushes through that view. */
+/* Queue._join_with(callable) registers a callable that returns the view of the caller's open
+ * transaction, or None. Job.add_members() pushes through that view. */
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable)
 {
     core_replace(&self->current_view, callable);

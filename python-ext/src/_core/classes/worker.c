@@ -3,7 +3,8 @@
  * The native type behind jobqueue/worker.py: handler registration, control and status. Starting the
  * worker and fetching its steps (the next job or event) are in worker/run.c.
  *
- * A worker runs jobs in a pool of child processes, or inline in the calling process.
+ * A worker runs jobs in a pool of child processes, or inline in the calling process. Most methods
+ * here only wrap the library function of the same name in jobqueue/sys/worker.h.
  */
 #include "classes/worker.h"
 
@@ -11,8 +12,9 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-/* A worker has its own connection to the store, if the driver allows one. */
-static core_queue *get_own_queue(core_queue *queue)
+/* Returns the Queue for the worker's own use: a clone with a separate connection. The jobs of a
+ * memory store live in one Queue, which is therefore shared. */
+static core_queue *clone_or_share_queue(core_queue *queue)
 {
     const bool can_clone = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
     return can_clone ? core_queue_clone(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
@@ -22,7 +24,7 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
 {
     int rc = -1;
     self->app_queue = (core_queue *)Py_NewRef((PyObject *)queue);
-    self->queue = get_own_queue(queue);
+    self->queue = clone_or_share_queue(queue);
     if (!self->queue) {
         return false;
     }
@@ -34,13 +36,14 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
     return core_worker_install_hooks(self);
 }
 
-/* set_tested(bool): moves the worker and its Queue to a memory store for a JobTester, or back. */
+/* set_tested(True) moves the worker and its Queue to a memory store for JobTester, the package's
+ * test helper. set_tested(False) moves them back. */
 static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
 {
     int rc = 0;
     CORE_CALL(self->app_queue, rc,
               jobq_queue_use_memory(self->app_queue->queue, is_tested == Py_True));
-    core_queue *queue = core_check(self->state, rc) ? get_own_queue(self->app_queue) : NULL;
+    core_queue *queue = core_check(self->state, rc) ? clone_or_share_queue(self->app_queue) : NULL;
     if (!queue) {
         return NULL;
     }
@@ -99,7 +102,7 @@ static int worker_clear(core_worker *self)
     return 0;
 }
 
-/* The library may still call the output callable while the worker is freed. */
+/* Frees the library's worker first, because it may still call `output` while it is freed. */
 static void worker_dealloc(core_worker *self)
 {
     PyTypeObject *type = Py_TYPE((PyObject *)self);
@@ -119,11 +122,13 @@ static void worker_dealloc(core_worker *self)
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-/* handle(name, version, {option: value}, queue): handlers are numbered from 0 in this order */
+/* handle(name, version, {option: value}, queue or None) registers a handler. Python keeps the
+ * function, and the library refers to it by its index in the order of registration. `queue` is
+ * where its jobs are pushed, and only serves a note in the log. */
 static PyObject *worker_handle(core_worker *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
-    core_int_arg version = {"version", 1};
+    core_int_arg version = {.name = "version", .value = 1};
     PyObject *options;
     const char *queue;
     if (!PyArg_ParseTuple(args, "O&O&O!z:handle", core_str_arg_read, &name, core_int_arg_read,
@@ -142,6 +147,8 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
     return result;
 }
 
+/* Makes the worker accept unregistered job names, whose handlers a callback of the application (the
+ * resolver) supplies. */
 static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_set_resolver(self->worker, true);
@@ -150,7 +157,8 @@ static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(a
 }
 
 /* set_resolved_options({option: value}) reports the options of the handler that the application's
- * resolver callback returned for the current job. Returns whether the job may run now. */
+ * resolver callback returned for the current job. Returns False if the job was delivered with other
+ * options, such as the default timeout, and must be requeued instead of run. */
 static PyObject *worker_set_resolved_options(core_worker *self, PyObject *options)
 {
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
@@ -161,7 +169,8 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return ok ? PyBool_FromLong(rc == 0) : NULL;
 }
 
-/* missing_handler_outcome(job name) -> OUTCOME_* */
+/* Returns the OUTCOME_* for a job of this name that has no handler: either its name or only its
+ * version is unknown. */
 static PyObject *worker_missing_handler_outcome(core_worker *self, PyObject *job_name)
 {
     jobq_slice name;
@@ -184,8 +193,9 @@ static bool has_name(void *names, const char *name)
     return found;
 }
 
-/* may_retry(job, class_names, requested): jobq_worker_may_retry() for an exception whose class and
- * base classes have this set of names. */
+/* may_retry(job, class_names, requested) returns whether the options dont_retry and retry_on allow
+ * a retry after an exception. `class_names` is a set with the names of its class and base classes.
+ * `requested` means that the exception itself asks for a retry. */
 static PyObject *worker_may_retry(core_worker *self, PyObject *args)
 {
     core_job *job;
@@ -228,7 +238,7 @@ static PyObject *worker_reset_signals(core_worker *self, PyObject *Py_UNUSED(arg
 /* Returns whether application code is running through call(). */
 static PyObject *worker_is_in_call(core_worker *self, PyObject *Py_UNUSED(args))
 {
-    return PyBool_FromLong(self->state->protected_depth > 0);
+    return PyBool_FromLong(self->state->interruptible_depth > 0);
 }
 
 /* Called when a listener of `looping` (the event before each job) returns False. Keeps this process
@@ -239,24 +249,28 @@ static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
-/* back_off(cause as bytes) makes this process wait before it takes jobs, after a listener
- * failed. */
+/* back_off(cause as bytes) makes this process wait before it takes jobs, after a listener failed.
+ * Returns True for the first failure of an outage. */
 static PyObject *worker_back_off(core_worker *self, PyObject *cause)
 {
     const char *text = PyBytes_AsString(cause);
     return text ? PyBool_FromLong(jobq_worker_back_off(self->worker, text)) : NULL;
 }
 
+/* Requests a graceful stop. Any thread may call this, but the library's worker must not be used
+ * while it is `starting` or `finishing`. During the start, the request is saved, and worker/run.c
+ * passes it on. Neither flag can change during this call, which holds Python's global lock. */
 static PyObject *worker_stop(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (self->starting) {
         self->stop_requested = true;
-    } else if (!self->finishing) { /* cannot change while the GIL is held */
+    } else if (!self->finishing) {
         jobq_worker_stop(self->worker);
     }
     Py_RETURN_NONE;
 }
 
+/* Requests a restart, with the same precautions as worker_stop(). */
 static PyObject *worker_restart(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (self->starting) {
@@ -277,7 +291,8 @@ static PyObject *worker_id(core_worker *self, PyObject *Py_UNUSED(args))
     return core_str_or_none(jobq_worker_id(self->worker));
 }
 
-/* Returns the worker's i-th counter plus that of the application's Queue, which counts pushes. */
+/* Returns the worker's i-th counter plus that of the application's Queue, which counts pushes.
+ * While the worker is starting and must not be used, its Queue's counter stands in for it. */
 static int64_t counter_entry(const void *source, size_t i, const char **name)
 {
     const core_worker *self = source;
@@ -310,6 +325,7 @@ static PyObject *worker_stop_signal(core_worker *self, PyObject *Py_UNUSED(args)
     return PyLong_FromLong(jobq_worker_stop_signal(self->worker));
 }
 
+/* Returns whether a new worker has taken over after a rolling restart. */
 static PyObject *worker_is_replaced(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_replaced(self->worker));

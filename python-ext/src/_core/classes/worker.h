@@ -2,7 +2,7 @@
  *
  * The native part of jobqueue.Worker. jobqueue/worker.py asks it for one step (a job to run or an
  * event to fire) at a time. In a pool, the master process supervises the children, which run the
- * jobs. An interrupt is a timeout or a hard stop of a running job.
+ * jobs. An interrupt is a timeout or a forced stop of a running job.
  */
 #ifndef JOBQUEUE_PYTHON_WORKER_H
 #define JOBQUEUE_PYTHON_WORKER_H
@@ -18,15 +18,15 @@ typedef struct {
      * worker. A memory store cannot be cloned, so its Queue is shared. */
     core_queue *queue;
     core_queue *app_queue;       /* the Queue passed to the constructor */
-    PyThreadState *saved_thread; /* set while the master runs without the GIL */
+    PyThreadState *saved_thread; /* set while the master has released Python's global lock */
     PyObject *output;            /* callable that receives each log line, or NULL */
-    PyObject *timer;             /* see core_worker_set_master_timer, or NULL */
+    PyObject *timer;             /* callable that the master runs periodically, or NULL */
     PyObject *job;               /* the Job of the last step, or NULL */
-    bool in_pool;                /* this process is a child in a pool */
+    bool is_child;               /* this process is a child in a pool */
     bool starting;               /* the worker is initializing and must not be accessed */
     bool stop_requested;         /* stop() was called while `starting` */
     bool restart_requested;      /* likewise for restart() */
-    bool finishing;              /* the state that stop() uses is being freed */
+    bool finishing;              /* finish() has begun, so stop() and restart() do nothing */
 } core_worker;
 
 /* worker/run.c */
@@ -63,7 +63,8 @@ PyObject *core_worker_configure(core_worker *self, PyObject *options);
 PyObject *core_console(PyObject *module, PyObject *args);
 PyObject *core_console_reloads(PyObject *module, PyObject *unused);
 PyObject *core_console_watch_file(PyObject *module, PyObject *path);
-/* Name of the capsule that passes command-line options to Worker.start(). */
+/* Name of the capsule (a Python object that wraps a C pointer) that passes command-line options to
+ * Worker.start(). */
 #define CORE_CONF_CAPSULE "jobqueue.conf"
 
 #endif

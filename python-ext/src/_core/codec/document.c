@@ -13,8 +13,9 @@
 
 static PyObject *read_value(core_state *state, const jobq_field **next);
 
-/* Adds two entries, such as `result` and `result_error`. If the value is invalid, the first is None
- * and the second says why. */
+/* Decodes a field with the application's data, whose `integer` is its JOBQ_FORMAT_*. Adds two
+ * entries, such as `result` and `result_error`. If the value is invalid, the first is None and the
+ * second says why. */
 static bool add_value_and_error(core_state *state, PyObject *dict, const jobq_field *field)
 {
     bool invalid = false;
@@ -32,6 +33,8 @@ static bool add_value_and_error(core_state *state, PyObject *dict, const jobq_fi
     return ok;
 }
 
+/* Adds the next field of a map to `dict`. A field that has an `error_name` holds encoded data,
+ * whose decoding error is reported under that name instead of being raised. */
 static bool read_entry(core_state *state, PyObject *dict, const jobq_field **next)
 {
     if ((*next)->error_name) {
@@ -45,6 +48,8 @@ static bool read_entry(core_state *state, PyObject *dict, const jobq_field **nex
     return ok;
 }
 
+/* Returns a dict or, if `kind` has a class, an instance with the entries as its keyword
+ * arguments. */
 static PyObject *read_map(core_state *state, jobq_record_kind kind, const jobq_field **next)
 {
     static const core_import classes[] = {[JOBQ_RECORD_JOB] = CORE_JOB_INFO,
@@ -110,7 +115,7 @@ static PyObject *read_value(core_state *state, const jobq_field **next)
     }
 }
 
-PyObject *core_document_read(core_state *state, jobq_document *document)
+PyObject *core_document_consume(core_state *state, jobq_document *document)
 {
     const jobq_field *next = document ? jobq_document_fields(document) : NULL;
     PyObject *value = next ? read_value(state, &next) : PyErr_NoMemory();
@@ -120,5 +125,5 @@ PyObject *core_document_read(core_state *state, jobq_document *document)
 
 PyObject *core_info_make(core_state *state, const jobq_info *info)
 {
-    return core_document_read(state, jobq_info_document(info, /* payload_error */ NULL));
+    return core_document_consume(state, jobq_info_document(info, /* payload_error */ NULL));
 }

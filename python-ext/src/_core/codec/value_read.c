@@ -12,6 +12,8 @@ bool core_is_datetime(core_state *state, PyObject *value)
     return PyObject_IsInstance(value, core_imported(state, CORE_DATETIME)) == 1;
 }
 
+/* Converts a datetime to the library's timestamp. CORE_UNIX_TIME is a Python helper that returns
+ * (seconds, nanoseconds), or raises ValueError if there is no time zone. */
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
 {
     long long seconds = 0;
@@ -24,6 +26,7 @@ bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
     return ok;
 }
 
+/* Returns the datetime in UTC for a Unix time. */
 static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microseconds)
 {
     enum { DAY = 24 * 60 * 60 };
@@ -39,7 +42,7 @@ static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microsec
 
 PyObject *core_time_from_ms(core_state *state, int64_t ms)
 {
-    const int64_t seconds = ms / 1000 - (ms % 1000 < 0);
+    const int64_t seconds = ms / 1000 - (ms % 1000 < 0); /* rounds down */
     return make_time(state, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
 
@@ -77,7 +80,8 @@ static PyObject *read_map(value_decoder *decoder, size_t count)
     return map;
 }
 
-/* A payload can hold timestamps outside the range of datetime. */
+/* Returns a datetime in the stored time zone. A timestamp outside the range of datetime makes the
+ * payload invalid. */
 static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
 {
     PyObject *time;
@@ -99,6 +103,8 @@ static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
     return time;
 }
 
+/* Reads the next value with all its contents. A token is a scalar, or the start of a list or map
+ * with its size. */
 static PyObject *read_value(value_decoder *decoder)
 {
     jobq_token token;

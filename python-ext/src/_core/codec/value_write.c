@@ -5,6 +5,9 @@
  *
  * Reading an Enum value or a dataclass field can run application code, so the encoder holds a
  * strong reference to each value that it writes.
+ *
+ * The write_* functions return false after raising. The reject_* functions always raise and return
+ * false.
  */
 #include "codec/codec.h"
 
@@ -27,7 +30,8 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path);
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* Steals the reference to `reason`. */
+/* Raises PayloadError for the value at `path`, and releases `reason`. The path is linked from the
+ * innermost key outwards, so each key is inserted directly after the root. */
 static bool reject_with_message(encoder *enc, const value_path *path, PyObject *reason)
 {
     PyObject *keys = reason ? Py_BuildValue("[s]", enc->root) : NULL;
@@ -57,7 +61,7 @@ static bool reject_type(encoder *enc, const value_path *path, const char *fmt, P
 }
 
 /* Raises the writer's error, with the value's path, if `rc` is negative. */
-static inline bool check(encoder *enc, int rc, const value_path *path)
+static inline bool check_write(encoder *enc, int rc, const value_path *path)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
     if (rc >= 0) {
@@ -78,7 +82,7 @@ static bool write_str(encoder *enc, PyObject *value, const value_path *path)
         PyErr_Clear();
         return reject_value(enc, path, "cannot serialize a string that contains a lone surrogate");
     }
-    return check(enc, jobq_writer_str(enc->writer, p, (size_t)n), path);
+    return check_write(enc, jobq_writer_str(enc->writer, p, (size_t)n), path);
 }
 
 static bool write_bytes(encoder *enc, PyObject *value, const value_path *path)
@@ -86,7 +90,7 @@ static bool write_bytes(encoder *enc, PyObject *value, const value_path *path)
     char *p;
     Py_ssize_t n;
     return PyBytes_AsStringAndSize(value, &p, &n) == 0 &&
-           check(enc, jobq_writer_bytes(enc->writer, p, (size_t)n), path);
+           check_write(enc, jobq_writer_bytes(enc->writer, p, (size_t)n), path);
 }
 
 /* The message omits the value, because repr() of a huge integer is slow or raises. */
@@ -102,7 +106,7 @@ static bool write_int(encoder *enc, PyObject *value, const value_path *path)
     int overflow = 0;
     const long long number = PyLong_AsLongLongAndOverflow(value, &overflow);
     if (!overflow) {
-        return !PyErr_Occurred() && check(enc, jobq_writer_int(enc->writer, number), path);
+        return !PyErr_Occurred() && check_write(enc, jobq_writer_int(enc->writer, number), path);
     }
     if (overflow < 0) {
         return reject_int(enc, path, /* negative */ true);
@@ -112,13 +116,13 @@ static bool write_int(encoder *enc, PyObject *value, const value_path *path)
         PyErr_Clear();
         return reject_int(enc, path, /* negative */ false);
     }
-    return check(enc, jobq_writer_uint(enc->writer, large), path);
+    return check_write(enc, jobq_writer_uint(enc->writer, large), path);
 }
 
 static bool write_float(encoder *enc, PyObject *value, const value_path *path)
 {
     const double number = PyFloat_AsDouble(value);
-    return !PyErr_Occurred() && check(enc, jobq_writer_double(enc->writer, number), path);
+    return !PyErr_Occurred() && check_write(enc, jobq_writer_double(enc->writer, number), path);
 }
 
 static bool write_time(encoder *enc, PyObject *value, const value_path *path)
@@ -133,12 +137,13 @@ static bool write_time(encoder *enc, PyObject *value, const value_path *path)
     }
 
     jobq_timestamp *t = &time.as.time;
+    /* This Python helper returns (the offset from UTC in seconds, the name of the zone). */
     PyObject *zone =
         PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_ZONE_OF), value, NULL);
     bool ok = zone && PyArg_ParseTuple(zone, "is", &t->offset, &t->zone);
     if (ok) {
         t->zone_n = strlen(t->zone);
-        ok = check(enc, jobq_writer_time(enc->writer, t), path);
+        ok = check_write(enc, jobq_writer_time(enc->writer, t), path);
     }
     Py_XDECREF(zone);
     return ok;
@@ -177,7 +182,7 @@ static bool write_sequence(encoder *enc, PyObject *value, const value_path *path
     const Py_ssize_t n = PySequence_Size(value);
     value_path inner = {.parent = path, .container = value, .depth = path->depth + 1};
     if (n < 0 || !check_nesting(enc, value, path) ||
-        !check(enc, jobq_writer_list(enc->writer, (size_t)n), path)) {
+        !check_write(enc, jobq_writer_list(enc->writer, (size_t)n), path)) {
         return false;
     }
     for (; inner.index < n; inner.index++) {
@@ -212,7 +217,8 @@ static bool write_key(encoder *enc, PyObject *key, const value_path *path)
                        key);
 }
 
-/* Detects keys such as 123 and "123" in one map, which would collide in a PHP array. */
+/* Detects keys such as 123 and "123" in one map, which would collide if a PHP worker decoded the
+ * payload. */
 static bool has_colliding_key(PyObject *map, PyObject *key)
 {
     PyObject *digits = PyLong_Check(key) ? PyObject_Str(key) : NULL;
@@ -239,14 +245,15 @@ static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *val
     return ok;
 }
 
-/* `source` is the application's object: `value` itself, or the object that it was copied from. */
+/* Writes the plain dict `value`. `source` is the application's object, by which cycles are
+ * detected: `value` itself, or the dataclass or other object that it was copied from. */
 static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const value_path *path)
 {
     const Py_ssize_t n = PyDict_Size(value);
     Py_ssize_t position = 0, written = 0;
     PyObject *key, *item;
     if (n < 0 || !check_nesting(enc, source, path) ||
-        !check(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
+        !check_write(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
         return false;
     }
 
@@ -266,7 +273,8 @@ static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const va
 
 /* ---- any value ------------------------------------------------------------------------------- */
 
-static bool write_other(encoder *enc, PyObject *value, const value_path *path)
+/* Writes a tuple, a datetime, a dataclass, or a subclass of list or dict. Rejects anything else. */
+static bool write_uncommon_type(encoder *enc, PyObject *value, const value_path *path)
 {
     if (PyTuple_Check(value) || PyList_Check(value)) {
         return write_sequence(enc, value, path);
@@ -274,6 +282,8 @@ static bool write_other(encoder *enc, PyObject *value, const value_path *path)
     if (core_is_datetime(enc->state, value)) {
         return write_time(enc, value, path);
     }
+    /* This Python helper copies a dataclass or a dict to a plain dict, and returns None
+     * otherwise. */
     PyObject *map =
         PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_AS_DICT), value, NULL);
     const bool ok = map == Py_None
@@ -288,13 +298,13 @@ static bool write_other(encoder *enc, PyObject *value, const value_path *path)
 static bool write_value(encoder *enc, PyObject *value, const value_path *path)
 {
     if (value == Py_None) {
-        return check(enc, jobq_writer_nil(enc->writer), path);
+        return check_write(enc, jobq_writer_nil(enc->writer), path);
     }
     if (PyUnicode_CheckExact(value)) {
         return write_str(enc, value, path);
     }
     if (PyBool_Check(value)) {
-        return check(enc, jobq_writer_bool(enc->writer, value == Py_True), path);
+        return check_write(enc, jobq_writer_bool(enc->writer, value == Py_True), path);
     }
     if (PyLong_CheckExact(value)) {
         return write_int(enc, value, path);
@@ -320,7 +330,8 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
     if (PyFloat_Check(value)) {
         return write_float(enc, value, path);
     }
-    return PyBytes_Check(value) ? write_bytes(enc, value, path) : write_other(enc, value, path);
+    return PyBytes_Check(value) ? write_bytes(enc, value, path)
+                                : write_uncommon_type(enc, value, path);
 }
 
 bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root)

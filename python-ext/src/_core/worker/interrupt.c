@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs application code so that a timeout or a hard stop can interrupt it. Such a call, made
- * through core_worker_call(), is a protected call.
+ * Runs application code so that a timeout or a forced stop can interrupt it. An interrupt raises
+ * JobTimeout or JobStop in the handler, or cancels its asyncio task.
  *
  * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then
  * calls core_interrupt() between two bytecodes or from an interrupted blocking call. That function
@@ -11,8 +11,10 @@
 
 #include <unistd.h>
 
-/* Returns JOBQ_INTERRUPT_*, or -1 after raising. With processes=0 this may query the store. */
-static int poll_interrupt(core_state *state)
+/* Returns the running job's pending JOBQ_INTERRUPT_*, which the library reports only once, or -1
+ * after raising. In a worker without child processes this may query the store, so `job_queue` is
+ * set there and must be locked. */
+static int take_pending_interrupt(core_state *state)
 {
     core_queue *queue = state->job_queue;
     if (!state->job) {
@@ -28,9 +30,11 @@ static int poll_interrupt(core_state *state)
     return kind;
 }
 
+/* Passes a pending interrupt on to the handler: calls the cancel callback if there is one, and
+ * otherwise raises. Returns false if an exception is now set. */
 bool core_interrupt_deliver(core_state *state)
 {
-    const int kind = poll_interrupt(state);
+    const int kind = take_pending_interrupt(state);
     if (kind < 0) {
         return false;
     }
@@ -48,20 +52,22 @@ bool core_interrupt_deliver(core_state *state)
 PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
 {
     core_state *state = core_state_of(module);
-    if (state->protected_depth && !core_interrupt_deliver(state)) {
+    if (state->interruptible_depth && !core_interrupt_deliver(state)) {
         return NULL;
     }
     Py_RETURN_NONE;
 }
 
+/* Calls a Python function in the ordinary way, but has the signature of a PyCFunction. */
 static PyObject *call_with(PyObject *function, PyObject *argument)
 {
     return PyObject_CallFunctionObjArgs(function, argument, NULL);
 }
 
 /* has_signal_handlers(signal, handler, signal, handler, ...) returns whether each signal still has
- * that Python handler. This checks about 60 signals for every job, so it calls the C function
- * behind getsignal() directly where that is possible. */
+ * that Python handler, so that the worker can restore those that a job has changed. This checks
+ * about 60 signals for every job, so it calls the C function behind getsignal() directly where that
+ * is possible. */
 PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
     PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL);
@@ -70,8 +76,9 @@ PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_s
     const PyCFunction function = is_direct ? PyCFunction_GetFunction(getsignal) : call_with;
     PyObject *self = is_direct ? PyCFunction_GetSelf(getsignal) : getsignal;
     for (Py_ssize_t i = 1; i < count; i += 2) {
-        PyObject *current = function(self, args[i - 1]);
-        if (current != args[i]) {
+        PyObject *signal_number = args[i - 1], *expected = args[i];
+        PyObject *current = function(self, signal_number);
+        if (current != expected) {
             Py_XDECREF(current);
             return PyErr_Occurred() ? NULL : Py_NewRef(Py_False);
         }
@@ -86,10 +93,12 @@ static PyObject *exit_forked_process(core_state *state, PyObject *exception)
     PyObject *unused = PyObject_CallFunctionObjArgs(core_imported(state, CORE_EXIT_FORK),
                                                     exception ? exception : Py_None, NULL);
     Py_XDECREF(unused);
-    _exit(1);
+    _exit(1); /* reached only if the Python helper failed to exit */
 }
 
-/* call(function, args) -> (True, result) or (False, exception) */
+/* call(function, args) runs application code and lets interrupts raise in it. Returns (True,
+ * result) or (False, exception). If an interrupt is already pending and raises, the function is not
+ * called. */
 PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t count)
 {
     core_state *state = self->state;
@@ -99,12 +108,12 @@ PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t 
     }
 
     const int64_t generation = jobq_fork_generation();
-    state->protected_depth++;
+    state->interruptible_depth++;
     if (core_interrupt_deliver(state)) {
         result = PyObject_CallObject(args[0], args[1]);
     }
 
-    state->protected_depth--;
+    state->interruptible_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
     if (jobq_fork_generation() != generation) { /* the function has forked, and this is the copy */
         exit_forked_process(state, exception);
@@ -123,6 +132,8 @@ PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable)
     Py_RETURN_NONE;
 }
 
+/* Returns the exception for an interrupt without leaving it raised, or None if there is no
+ * interrupt. */
 static PyObject *interrupt_exception(core_state *state, int kind, jobq_job *job)
 {
     if (!job || kind == JOBQ_INTERRUPT_NONE) {

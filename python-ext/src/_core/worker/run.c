@@ -5,8 +5,9 @@
  * running a job, Python settles it, which records its outcome.
  *
  * A worker runs either inline, in the calling process, or as a master process that forks children.
- * The master holds the GIL only around forks and callbacks, so that the application's other threads
- * keep running. Children release the GIL while they fetch a step.
+ * The master holds the GIL (Python's global lock) only around forks and callbacks, so that the
+ * application's other threads keep running. Children release the GIL while they fetch a step.
+ * PyEval_SaveThread() releases the GIL, and PyEval_RestoreThread() takes it back.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -15,9 +16,9 @@
 
 /* ---- fork and signal hooks ------------------------------------------------------------------- */
 
-/* Marks the end of startup. During startup, stop() must not access the library's worker and only
- * sets stop_requested, so that request is passed on here. */
-static void mark_started(core_worker *self)
+/* Clears `starting`, and passes on the requests that were made meanwhile. During startup, stop()
+ * and restart() must not access the library's worker, so they only set a flag. */
+static void finish_startup(core_worker *self)
 {
     self->starting = false;
     if (self->stop_requested) {
@@ -38,7 +39,8 @@ PyObject *core_worker_set_master_timer(core_worker *self, PyObject *callable)
     Py_RETURN_NONE;
 }
 
-/* Returns the milliseconds until the next call, or -1 for none. */
+/* Calls the timer's callable. Returns the milliseconds until the next call, or -1 if there is no
+ * timer. */
 static int64_t run_master_timer(void *user_data)
 {
     core_worker *self = user_data;
@@ -50,12 +52,12 @@ static int64_t run_master_timer(void *user_data)
     double seconds = result ? PyFloat_AsDouble(result) : 0;
     if (PyErr_Occurred()) {
         PyErr_WriteUnraisable(self->timer);
-        seconds = 1;
+        seconds = 1; /* the exception has been printed; try again in a second */
     }
     Py_XDECREF(result);
     core_queues_disconnect(self->state); /* a child must not inherit open connections */
     self->saved_thread = PyEval_SaveThread();
-    return (int64_t)(seconds * 1000) + 1;
+    return (int64_t)(seconds * 1000) + 1; /* rounds up, so that the call is never early */
 }
 
 /* Runs before the first fork. If the application has a database connection open, which children
@@ -84,7 +86,7 @@ static void before_fork(void *user_data)
 {
     core_worker *self = user_data;
     PyEval_RestoreThread(self->saved_thread);
-    mark_started(self);
+    finish_startup(self);
     PyOS_BeforeFork();
 }
 
@@ -102,18 +104,21 @@ static void after_fork_child(void *user_data)
     self->saved_thread = NULL; /* the child keeps the GIL */
 }
 
-/* Runs in a signal handler. The interpreter later handles SIGURG in the main thread. */
+/* Called in a signal handler when the running job has timed out or must stop. It makes the
+ * interpreter run its handler for SIGURG (interrupt.c) in the main thread, which raises in the
+ * job. */
 static void interrupt(void *user_data)
 {
     (void)user_data;
     PyErr_SetInterruptEx(SIGURG);
 }
 
-/* Only an inline worker holds the Queue's lock during a step. It releases the lock while idle. */
+/* The library calls these two around its waits for jobs. An inline worker holds the Queue's lock
+ * while it fetches a step, and releases it here so that other threads can push. */
 static void idle_enter(void *user_data)
 {
     core_worker *self = user_data;
-    if (!self->in_pool) {
+    if (!self->is_child) {
         core_queue_unlock_idle(self->queue, self->worker);
     }
 }
@@ -121,7 +126,7 @@ static void idle_enter(void *user_data)
 static void idle_leave(void *user_data)
 {
     core_worker *self = user_data;
-    if (!self->in_pool) {
+    if (!self->is_child) {
         core_queue_relock(self->queue);
     }
 }
@@ -129,7 +134,7 @@ static void idle_leave(void *user_data)
 /* Runs a worker call without the GIL. An inline worker locks its Queue, except while idle. */
 #define WORKER_CALL(self, result, call)                   \
     do {                                                  \
-        const bool locked_ = !(self)->in_pool;            \
+        const bool locked_ = !(self)->is_child;           \
         if (!locked_ || core_queue_lock((self)->queue)) { \
             WITHOUT_GIL(result = (call));                 \
             if (locked_) {                                \
@@ -192,8 +197,9 @@ PyObject *core_worker_set_output(core_worker *self, PyObject *value)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-/* Returns this process's JOBQ_ROLE_*, or an error code. The master returns only when its pool has
- * ended, with the exit code in *code_out. */
+/* Starts the worker. With `single_job`, it runs inline and ends after at most one job. Returns this
+ * process's JOBQ_ROLE_*, or an error code. The master returns only when its pool has ended, with
+ * the exit code in *code_out. */
 static int start(core_worker *self, const core_names *names, const jobq_conf *overrides,
                  bool single_job, int *code_out)
 {
@@ -203,7 +209,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
         jobq_mask_process_title();
     }
 
-    self->in_pool = self->finishing = self->stop_requested = self->restart_requested = false;
+    self->is_child = self->finishing = self->stop_requested = self->restart_requested = false;
     self->starting = true;
     self->saved_thread = PyEval_SaveThread();
     role = single_job
@@ -214,13 +220,14 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
         self->saved_thread = NULL;
         PyEval_RestoreThread(thread);
     }
-    mark_started(self);
-    self->in_pool = !single_job && role == JOBQ_ROLE_CHILD;
+    finish_startup(self);
+    self->is_child = !single_job && role == JOBQ_ROLE_CHILD;
     return single_job && role >= 0 ? JOBQ_ROLE_INLINE : role;
 }
 
 /* start(queues, overrides, single_job) -> (ROLE_*, exit code). The overrides are a dict of options
- * or the capsule from classes/console.c. */
+ * or a capsule (a wrapped C pointer) with the command line's options, which classes/console.c
+ * owns. */
 PyObject *core_worker_start(core_worker *self, PyObject *args)
 {
     PyObject *queues, *overrides;
@@ -249,6 +256,8 @@ PyObject *core_worker_start(core_worker *self, PyObject *args)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
+/* Returns an event's fields as a dict. The library gives all numbers as doubles, so whole ones are
+ * converted to int. */
 static PyObject *event_data(const jobq_event *event)
 {
     const jobq_event_field *field;
@@ -269,8 +278,9 @@ static PyObject *event_data(const jobq_event *event)
     return data;
 }
 
-/* Returns (STEP_EVENT, name, Job or None, queue name or None, data). */
-static PyObject *make_event_step(core_worker *self, const jobq_event *event)
+/* Makes the event's job, if any, the current Job. Returns (STEP_EVENT, name, Job or None, queue
+ * name or None, data). */
+static PyObject *begin_event_step(core_worker *self, const jobq_event *event)
 {
     jobq_job *source = jobq_event_job(event);
     if (source) {
@@ -287,9 +297,10 @@ static PyObject *make_event_step(core_worker *self, const jobq_event *event)
                          source ? self->job : Py_None, queue, (Py_ssize_t)n, event_data(event));
 }
 
-/* Returns (STEP_JOB, Job, handler index or -1, decoding error or None). A failure hook runs as an
- * internal job of its own: (STEP_HOOK, that Job, handler index or -1, the dead job's JobInfo). */
-static PyObject *make_job_step(core_worker *self, int step, jobq_job *job)
+/* Makes `job` the current job, which a timeout or a stop can interrupt. Returns (STEP_JOB, Job,
+ * handler index or -1, decoding error or None). A failure hook runs as an internal job of its own:
+ * (STEP_HOOK, that Job, handler index or -1, the dead job's JobInfo). */
+static PyObject *begin_job_step(core_worker *self, int step, jobq_job *job)
 {
     PyObject *detail = NULL;
     self->job =
@@ -301,9 +312,9 @@ static PyObject *make_job_step(core_worker *self, int step, jobq_job *job)
         const jobq_info *dead = jobq_worker_dead_job(self->worker);
         detail = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
     }
-    ((core_job *)self->job)->needs_lock = !self->in_pool;
+    ((core_job *)self->job)->needs_lock = !self->is_child;
     self->state->job = job;
-    self->state->job_queue = self->in_pool ? NULL : self->queue;
+    self->state->job_queue = self->is_child ? NULL : self->queue;
     self->state->interrupt = JOBQ_INTERRUPT_NONE;
     return Py_BuildValue("(iOiN)", step, self->job, jobq_worker_handler_index(self->worker, job),
                          detail);
@@ -335,10 +346,10 @@ static PyObject *next_step(core_worker *self,
 
     switch (step) {
     case JOBQ_STEP_EVENT:
-        return make_event_step(self, event);
+        return begin_event_step(self, event);
     case JOBQ_STEP_JOB:
     case JOBQ_STEP_HOOK:
-        return make_job_step(self, step, job);
+        return begin_job_step(self, step, job);
     default:
         return Py_BuildValue("(i)", step);
     }
@@ -369,7 +380,8 @@ PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *Py_UNUSED(arg
     Py_RETURN_NONE;
 }
 
-/* settle(job, outcome, delay in ms or -1), for the current job or a concurrent one. */
+/* settle(job, outcome, delay in ms or -1) records the outcome of the current job or a concurrent
+ * one, and invalidates its Job. With -1, a failed job uses its backoff. */
 PyObject *core_worker_settle(core_worker *self, PyObject *args)
 {
     core_job *job;
@@ -380,8 +392,10 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
         return NULL;
     }
 
-    /* Even a child must lock the job if another thread may be making a store call for it. */
-    if (!job->used_store && !job->concurrent) {
+    /* WORKER_CALL takes no lock in a child process. If another thread may be making a store call
+     * for this job, the job's lock is needed to wait for that call. */
+    const bool may_be_in_store_call = job->used_store || job->concurrent;
+    if (!may_be_in_store_call) {
         WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
     } else if (core_lock_acquire(job->lock)) {
         WITHOUT_GIL(rc = jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
@@ -395,7 +409,7 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
     return core_none_or_raise(self->state, rc);
 }
 
-/* Returns the exit code. Does not return in a child. */
+/* Ends the worker's run and returns the exit code. In a child, it exits the process instead. */
 PyObject *core_worker_finish(core_worker *self, PyObject *Py_UNUSED(args))
 {
     int code = -1;

@@ -22,7 +22,7 @@ PyObject *core_worker_set_trace_source(core_worker *Py_UNUSED(self), PyObject *a
 }
 
 /* Appends a frame. The last one, which is the innermost, remains as the trace's location. */
-static void append(jobq_trace *out, const char *file, const char *line, const char *function)
+static void append_frame(jobq_trace *out, const char *file, const char *line, const char *function)
 {
     const size_t n = strlen(out->text);
     snprintf(out->text + n, sizeof(out->text) - n, "  File \"%s\", line %s, in %s\n", file, line,
@@ -33,7 +33,9 @@ static void append(jobq_trace *out, const char *file, const char *line, const ch
 
 void core_trace_write(jobq_trace *out)
 {
-    static char dump[sizeof(out->text) - 256]; /* leaves room for a comma in each of 100 frames */
+    /* The dump is smaller than the output, because rewriting adds a comma to each of faulthandler's
+     * up to 100 frames. */
+    static char dump[sizeof(out->text) - 256];
     char file[512], line[16], function[sizeof(out->function)];
     sigset_t signals;
     if (dump_fd < 0) {
@@ -54,7 +56,7 @@ void core_trace_write(jobq_trace *out)
         const int fields =
             sscanf(frame, " File \"%511[^\"]\", line %15[0-9] in %255s", file, line, function);
         if (fields == 3) {
-            append(out, file, line, function);
+            append_frame(out, file, line, function);
         }
         *frame = '\0';
     }
