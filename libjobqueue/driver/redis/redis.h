@@ -116,9 +116,9 @@ typedef struct {
 } rds_store;
 
 /* How long a write waits for replicas. WAIT must reply well before the read timeout. */
-static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *store)
+static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
 {
-    return store->config->read_timeout_ms / 2;
+    return self->config->read_timeout_ms / 2;
 }
 
 /* Allocates zeroed memory that lasts until the next operation. Returns NULL if memory runs out. */
