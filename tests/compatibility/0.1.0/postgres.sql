@@ -44,10 +44,12 @@ CREATE FUNCTION jobqueue.jobqueue_add_activity(queues text[], labels bytea[], al
 BEGIN
     SET LOCAL synchronous_commit = off;
     INSERT INTO "jobqueue".jobqueue_activity AS a (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data)
-    SELECT numbers[8 * u.i - 7], numbers[8 * u.i - 6], numbers[8 * u.i - 5], numbers[8 * u.i - 4],
-        numbers[8 * u.i - 3], numbers[8 * u.i - 2], numbers[8 * u.i - 1], numbers[8 * u.i],
-        u.queue, u.label, u.data
-    FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)
+    SELECT numbers[base + 1] AS kind, numbers[base + 2] AS at, numbers[base + 3] AS weight,
+        numbers[base + 4] AS sum1, numbers[base + 5] AS sum2, numbers[base + 6] AS sum3,
+        numbers[base + 7] AS sum4, numbers[base + 8] AS peak, entry.queue, entry.label, entry.data
+    FROM (
+        SELECT u.*, (u.i - 1) * 8 AS base
+        FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)) entry
     ON CONFLICT (kind, queue, at, label) DO UPDATE SET sum1 = a.sum1 + excluded.sum1,
         sum2 = a.sum2 + excluded.sum2, sum3 = a.sum3 + excluded.sum3,
         sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak),
@@ -98,6 +100,7 @@ DECLARE
     batch record;
 BEGIN
     admitted_count := 0;
+
     FOR batch IN
         WITH chosen AS MATERIALIZED (
             SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
@@ -106,6 +109,7 @@ BEGIN
                 SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
                     count(*) AS job_count
                 FROM (
+
                     SELECT e.* FROM "jobqueue".jobqueue_scan_blocked(queue_name, a.group_name,
                         CASE WHEN a.flags & 2 <> 0 THEN a.wanted END) e
 
@@ -126,15 +130,16 @@ BEGIN
             FROM chosen c WHERE c.missing > 0
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
-            array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
+            array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
         FROM (
             SELECT x.*, x.missing > 0 AND EXISTS (
                 SELECT FROM "jobqueue".jobqueue_scan_blocked(queue_name, x.group_name, NULL)
-                OFFSET x.wanted - x.missing) AS left_jobs
+                OFFSET x.wanted - x.missing) AS has_skipped_jobs
             FROM chosen x OFFSET 0
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
         GROUP BY c.flags
     LOOP
+
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
             WHERE j.seq = ANY (batch.seqs)
@@ -142,7 +147,7 @@ BEGIN
         INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size) TABLE updated
         ON CONFLICT DO NOTHING;
         admitted_count := admitted_count + cardinality(batch.seqs);
-        recount_groups := recount_groups || batch.short_groups;
+        recount_groups := recount_groups || batch.groups_to_recount;
     END LOOP;
 END $$;
 
@@ -212,6 +217,7 @@ DECLARE
     is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
     job record;
 BEGIN
+
     result := 0;
     IF worker_id IS NULL THEN
         job_seq := "jobqueue".jobqueue_find_seq(job_id, queue_name);
@@ -230,6 +236,7 @@ BEGIN
         SET LOCAL synchronous_commit = off;
         SELECT j.queue INTO job FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq;
     END IF;
+
     IF NOT FOUND OR job.queue <> queue_name THEN
         result := CASE WHEN worker_id IS NULL THEN -12 ELSE -13 END;
     ELSIF only_new THEN
@@ -258,6 +265,7 @@ BEGIN
             ON CONFLICT (queue, seq, key) DO UPDATE SET value = excluded.value;
         END IF;
     END LOOP;
+
     IF awaited_key IS NOT NULL THEN
         SELECT a.value INTO item_value FROM "jobqueue".jobqueue_attachment a
         WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
@@ -266,7 +274,9 @@ BEGIN
         UPDATE "jobqueue".jobqueue_job j SET
             has_attachments = j.has_attachments OR has_writes,
             awaited = CASE
+
                 WHEN worker_id IS NOT NULL THEN CASE WHEN item_value IS NULL THEN awaited_key END
+
                 WHEN j.awaited <> ALL (keys) THEN j.awaited END
         WHERE j.seq = job_seq;
         IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
@@ -311,6 +321,7 @@ BEGIN
         FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs)
     ), entries AS (
         INSERT INTO "jobqueue".jobqueue_blocked (queue, group_name, place, available_at, seq)
+
         SELECT j.queue, j.group_name, j.rank - CASE WHEN j.admission = 0 THEN 0 ELSE 20 END,
             j.available_at, j.seq
         FROM jobs j ON CONFLICT DO NOTHING
@@ -356,6 +367,7 @@ DECLARE
         END FROM unnest(ids) u(id));
     jobs record;
     part record;
+
     positions int[];
     successors bigint[];
 BEGIN
@@ -366,6 +378,7 @@ BEGIN
     ELSE
         jobs := "jobqueue".jobqueue_remove_waiting_entries(array_remove(seqs, NULL));
     END IF;
+
     FOR part IN
         SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
             array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
@@ -384,16 +397,21 @@ BEGIN
         END IF;
     END LOOP;
 
-    PERFORM "jobqueue".jobqueue_promote_successors(jobs.removed, successors, "jobqueue".jobqueue_now_ms()) WHERE successors IS NOT NULL;
+    IF successors IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_promote_successors(jobs.removed, successors, "jobqueue".jobqueue_now_ms());
+    END IF;
     PERFORM "jobqueue".jobqueue_push_failure_hooks(positions, hook_numbers, hook_strings);
+
     IF withdraws THEN
         UPDATE "jobqueue".jobqueue_job j SET cancel = NULL WHERE j.seq = ANY (jobs.reserved);
     ELSIF request > 0 AND jobs.reserved <> '{}' THEN
         UPDATE "jobqueue".jobqueue_job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
-        PERFORM "jobqueue".jobqueue_notify_control(false);
+        PERFORM "jobqueue".jobqueue_notify_control(is_restart => false);
     END IF;
 
-    PERFORM "jobqueue".jobqueue_await_standbys() WHERE array_position(seqs, NULL) IS NOT NULL;
+    IF array_position(seqs, NULL) IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_await_standbys();
+    END IF;
     RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN -12
         WHEN u.seq = ANY (jobs.reserved) THEN -11 ELSE 0 END
     FROM unnest(seqs) u(seq);
@@ -409,24 +427,23 @@ CREATE FUNCTION jobqueue.jobqueue_change_queue(source text, target text, dead bo
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-
-    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id
-        AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
-        FROM unnest(ids) u(id));
+    seqs bigint[] := "jobqueue".jobqueue_lock_unreserved_jobs(ids);
     now_ms bigint := "jobqueue".jobqueue_now_ms();
     results int[] := array_fill(-12, ARRAY[cardinality(ids)]);
     size_change bigint := 0;
     latest_at bigint;
     job record;
 BEGIN
-    FOR job IN SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END AS state,
-        CASE WHEN dead OR j.unique_key IS NULL OR j.predecessor = 0 THEN 0
-            WHEN j.predecessor IS NOT NULL OR (SELECT s.predecessor = j.seq AND s.state = 0
-                FROM "jobqueue".jobqueue_job s WHERE s.seq = j.successor) THEN -23
-            WHEN EXISTS (
-                SELECT FROM "jobqueue".jobqueue_job o WHERE o.queue = target AND o.unique_key = j.unique_key
-                    AND o.state = 0 AND o.predecessor IS NULL OFFSET 0) THEN -11
-            ELSE 0 END AS result
+    FOR job IN
+        SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END AS state,
+            CASE
+                WHEN dead OR j.unique_key IS NULL OR j.predecessor = 0 THEN 0
+                WHEN j.predecessor IS NOT NULL THEN -23
+                WHEN (SELECT s.predecessor = j.seq AND s.state = 0
+                    FROM "jobqueue".jobqueue_job s WHERE s.seq = j.successor) THEN -23
+                WHEN "jobqueue".jobqueue_key_has_owner(target, j.unique_key) THEN -11
+                ELSE 0
+            END AS result
         FROM unnest(seqs) WITH ORDINALITY u(seq, i),
             LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
         WHERE j.queue = source AND j.state = CASE WHEN dead THEN 4 ELSE 0 END
@@ -434,8 +451,10 @@ BEGIN
     LOOP
         results[job.i] := job.result;
         CONTINUE WHEN job.result <> 0 OR dry_run;
+
         latest_at := CASE WHEN job.state = 5 OR job.admission & 1 <> 0
             THEN times[job.i] END;
+
         IF job.unique_key IS NULL THEN
             results[job.i] := "jobqueue".jobqueue_set_queue(job.seq, job.state, source, target, latest_at, now_ms);
         ELSE
@@ -446,12 +465,15 @@ BEGIN
                 results[job.i] := -11; -- a concurrent push took the key
             END;
         END IF;
+
         IF results[job.i] = 0 AND job.reason <> 11 THEN
             size_change := size_change + 1;
         END IF;
     END LOOP;
+
     PERFORM "jobqueue".jobqueue_free_capacity(source, size_change), "jobqueue".jobqueue_free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
+
         PERFORM "jobqueue".jobqueue_merge_arrivals(target);
 
         PERFORM "jobqueue".jobqueue_advance_scan_epoch(ARRAY[target]);
@@ -469,6 +491,7 @@ DECLARE
     tag text;
     tagged jsonb;
 BEGIN
+
     IF serialized ~ '[0-9]{19}' THEN
         FOR number IN SELECT (x #>> '{}')::numeric
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "number")') x
@@ -481,6 +504,7 @@ BEGIN
             END IF;
         END LOOP;
     END IF;
+
     IF length(serialized) > 128 AND jsonb_path_exists(value,
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
         PERFORM "jobqueue".jobqueue_reject('payload', 'nested at most 64 levels deep');
@@ -631,6 +655,7 @@ BEGIN
             + (SELECT count(*) FROM "jobqueue".jobqueue_queue_reservations(queue_name));
         RETURN;
     END IF;
+
     SELECT count(*) OVER (), page.* INTO total, last_lane, last_rank, last_time, last_seq FROM (
         (SELECT ''::bytea, e.rank, e.available_at, e.seq FROM "jobqueue".jobqueue_ready e
             WHERE part = 'ready' AND e.queue = queue_name
@@ -667,6 +692,7 @@ CREATE FUNCTION jobqueue.jobqueue_dead_reasons(reason_filter bigint) RETURNS SET
     LANGUAGE plpgsql STABLE ROWS 1
     AS $$
 DECLARE
+
     code smallint := -32768;
 BEGIN
     LOOP
@@ -718,7 +744,9 @@ BEGIN
         IF job.successor IS NOT NULL THEN
             successors := successors || job.successor;
         END IF;
-        PERFORM "jobqueue".jobqueue_delete_attachments(job.queue, job.seq) WHERE job.has_attachments;
+        IF job.has_attachments THEN
+            PERFORM "jobqueue".jobqueue_delete_attachments(job.queue, job.seq);
+        END IF;
     END LOOP;
     DELETE FROM "jobqueue".jobqueue_job_detail d WHERE d.seq = ANY (seqs);
     IF successors IS NOT NULL THEN
@@ -788,7 +816,9 @@ CREATE FUNCTION jobqueue.jobqueue_discard_jobs(queue_name text, seqs bigint[], j
 DECLARE
     now_ms bigint := "jobqueue".jobqueue_now_ms();
 BEGIN
-    PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms) WHERE "jobqueue".jobqueue_journal_changes(seqs, job_event);
+    IF "jobqueue".jobqueue_journal_changes(seqs, job_event) THEN
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
+    END IF;
     PERFORM "jobqueue".jobqueue_free_capacity(queue_name, CASE job_event
         WHEN 0 THEN 0 WHEN 3 THEN cardinality(seqs)
         ELSE (SELECT count(*) FROM "jobqueue".jobqueue_job j
@@ -877,6 +907,7 @@ CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done
 DECLARE
     now_ms bigint := "jobqueue".jobqueue_now_ms();
     worker record := "jobqueue".jobqueue_find_worker(worker_id, now_ms);
+
     worker_key int := coalesce(worker.key, nextval('"jobqueue".jobqueue_worker_key'));
     settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     running_stored boolean := false;
@@ -887,7 +918,7 @@ DECLARE
     reserved_seqs bigint[] := '{}';
     reserved_queues int[] := '{}';
     bytes_left bigint := nullif(max_bytes, 0);
-    is_full boolean := false;
+    batch_is_full boolean := false;
     i int;
     from_start boolean;
     scan_started timestamptz;
@@ -900,6 +931,7 @@ DECLARE
     round_at bigint;
     returned_count bigint;
 BEGIN
+
     IF cardinality(running_seqs) > 0 THEN
         UPDATE "jobqueue".jobqueue_worker w SET running_seq = running_seqs, running_nonce = running_nonces
         WHERE w.key = worker_key AND NOT w.rescued;
@@ -933,6 +965,7 @@ BEGIN
             (SELECT coalesce(sum(e.epoch), 0)::bigint FROM "jobqueue".jobqueue_scan_epoch e WHERE e.queue = q.name)
                 AS epoch,
             clock_timestamp() AS check_started,
+
             CASE WHEN max_jobs > 0
                 AND coalesce(scan_modes[q.index], 2) = 2
             THEN coalesce(
@@ -943,8 +976,8 @@ BEGIN
         FROM unnest(queues) WITH ORDINALITY q(name, index), "jobqueue".jobqueue_queue_status(q.name, now_ms) s
     LOOP
         i := status.index;
-        IF is_full THEN
-            statuses := statuses || ARRAY[-1, 0, 0]::bigint[];
+        IF batch_is_full THEN
+            statuses := statuses || ARRAY[-1, 0, 0]::bigint[]; -- not reported
         ELSE
             statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
             round_at := least(round_at, status.round_at);
@@ -953,10 +986,11 @@ BEGIN
             scans := scans || ARRAY[status.epoch, greatest(
                 date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
             CONTINUE;
-        ELSIF is_full OR max_jobs = 0 THEN
-            scans := scans || ARRAY[-1, -1]::bigint[];
+        ELSIF batch_is_full OR max_jobs = 0 THEN
+            scans := scans || ARRAY[-1, -1]::bigint[]; -- not scanned
             CONTINUE;
         END IF;
+
         from_start := epochs[i] IS DISTINCT FROM status.epoch;
         LOOP
             scan_started := clock_timestamp();
@@ -970,14 +1004,16 @@ BEGIN
                     reserved_queues || array_fill(i, ARRAY[cardinality(fetched.seqs)]);
                 bytes_left := bytes_left - fetched.bytes;
                 max_rescued := max_rescued - fetched.rescued_count;
-                is_full := cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
+                batch_is_full :=
+                    cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
             END IF;
-            EXIT WHEN is_full OR from_start OR scan_modes[i] = 0;
+            EXIT WHEN batch_is_full OR from_start OR scan_modes[i] = 0;
             from_start := true;
         END LOOP;
         scans := scans || status.epoch
             || CASE WHEN from_start THEN "jobqueue".jobqueue_microseconds_since(scan_started) ELSE -1 END;
     END LOOP;
+
     IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
         INSERT INTO "jobqueue".jobqueue_worker (key, id, lease_expires_at, lease, started_at)
         VALUES (worker_key, worker_id, now_ms + lease_ms, lease_ms, now_ms);
@@ -996,16 +1032,20 @@ BEGIN
         PERFORM "jobqueue".jobqueue_acknowledge_wakeups(wakeups, listener_key);
 
         PERFORM "jobqueue".jobqueue_notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
-        WHERE is_full AND ("jobqueue".jobqueue_has_ready(queues[n], NULL, NULL, NULL) OR (statuses[n * 3 - 2] < 0
+        WHERE batch_is_full AND ("jobqueue".jobqueue_has_ready(queues[n], NULL, NULL, NULL) OR (
+            statuses[n * 3 - 2] < 0 -- the flags, which are the first of the queue's three fields
             AND (SELECT s.round_at FROM "jobqueue".jobqueue_queue_status(queues[n], now_ms) s) <= now_ms));
     END IF;
 
     summary := ARRAY[
         now_ms,
+
         "jobqueue".jobqueue_next_due(true, worker_id, due_mark, now_ms),
+
         least(round_at,
             (SELECT d.due FROM "jobqueue".jobqueue_delayed d WHERE NOT d.is_successor AND d.due > due_mark
                 ORDER BY d.due LIMIT 1)),
+
         (SELECT c.version FROM "jobqueue".jobqueue_control c),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;
@@ -1085,12 +1125,14 @@ DECLARE
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
+
         PERFORM "jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]);
 
         CONTINUE WHEN NOT "jobqueue".jobqueue_were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".jobqueue_kv ' || state.queue, 0));
         first_key := coalesce("jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+
         gap := coalesce(array_position(state.gap_starts, range_starts[i]),
             least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
         state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
@@ -1270,6 +1312,7 @@ CREATE FUNCTION jobqueue.jobqueue_get_coordinator(queue_name text) RETURNS SETOF
         coalesce(c.flags, 0), queue_name, CASE WHEN c.is_local THEN c.pending_txids END,
         c.recount_groups, c.gap_starts, c.gap_ends
     FROM (SELECT) one_row LEFT JOIN (
+
         SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
         FROM "jobqueue".jobqueue_coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
     ) c ON true
@@ -1420,6 +1463,16 @@ BEGIN
     RETURN FOUND;
 END $$;
 
+CREATE FUNCTION jobqueue.jobqueue_key_has_owner(queue_name text, key bytea) RETURNS boolean
+    LANGUAGE plpgsql STABLE STRICT
+    AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM "jobqueue".jobqueue_job j
+        WHERE j.queue = queue_name AND j.unique_key = key
+            AND j.state = 0 AND j.predecessor IS NULL);
+END $$;
+
 CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false, move_seqs bigint[] DEFAULT NULL::bigint[], move_old_lanes bytea[] DEFAULT NULL::bytea[], move_old_times bigint[] DEFAULT NULL::bigint[], move_old_flags bigint[] DEFAULT NULL::bigint[], move_lanes bytea[] DEFAULT NULL::bytea[], move_times bigint[] DEFAULT NULL::bigint[], move_flags bigint[] DEFAULT NULL::bigint[], move_first bigint[] DEFAULT NULL::bigint[]) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1432,24 +1485,25 @@ CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, n
 DECLARE
     recount_delay_ms CONSTANT int := 250;
 
-    has_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
+    needs_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
     state "jobqueue".jobqueue_coordinator;
     old_wake_at bigint;
     admitted record;
     status record;
     now_ms bigint;
-    wakeups bigint := 0;
+    workers_to_wake bigint := 0;
 BEGIN
-    IF NOT has_lock AND keys <> '{}' THEN
-        has_lock := "jobqueue".jobqueue_has_key_in_gap(queue_name, keys);
+    IF NOT needs_lock AND keys <> '{}' THEN
+        needs_lock := "jobqueue".jobqueue_has_key_in_gap(queue_name, keys);
     END IF;
-    IF has_lock THEN
+    IF needs_lock THEN
         state := "jobqueue".jobqueue_lock_coordinator(queue_name);
         old_wake_at := state.wake_at;
     END IF;
     IF no_wait THEN
         SET LOCAL lock_timeout = '10ms';
     END IF;
+
     IF own_claim <> 0 AND own_claim <> state.claim THEN
         summary := ARRAY[1, "jobqueue".jobqueue_now_ms()];
     ELSIF must_fit > 0 AND "jobqueue".jobqueue_remaining_capacity(queue_name, must_fit) < must_fit THEN
@@ -1481,6 +1535,7 @@ BEGIN
             bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
+
     IF move_seqs IS NOT NULL THEN
         PERFORM "jobqueue".jobqueue_move_jobs(queue_name, move_seqs, move_old_lanes, move_old_times, move_old_flags,
             move_lanes, move_times, move_flags, move_first);
@@ -1489,7 +1544,7 @@ BEGIN
     IF admit_groups <> '{}' THEN
         PERFORM "jobqueue".jobqueue_find_blocked_gaps(queue_name, admit_groups);
         admitted := "jobqueue".jobqueue_admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
-        wakeups := admitted.admitted_count;
+        workers_to_wake := admitted.admitted_count;
         IF admitted.recount_groups IS NOT NULL THEN
             state.recount_groups := state.recount_groups || admitted.recount_groups;
             state.recount_at := coalesce(state.recount_at, "jobqueue".jobqueue_now_ms() + recount_delay_ms);
@@ -1511,7 +1566,7 @@ BEGIN
         state.wake_at := new_wake_at;
         state.flags := new_flags;
     END IF;
-    IF has_lock THEN
+    IF needs_lock THEN
         PERFORM "jobqueue".jobqueue_save_coordinator(state);
     END IF;
 
@@ -1520,10 +1575,10 @@ BEGIN
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN
-        wakeups := wakeups + 1;
+        workers_to_wake := workers_to_wake + 1;
     END IF;
-    IF wakeups > 0 THEN
-        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms, wakeups);
+    IF workers_to_wake > 0 THEN
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms, workers_to_wake);
     END IF;
     summary := ARRAY[0, now_ms, status.flags, status.due_at, status.claimed_until];
     RETURN NEXT;
@@ -1596,6 +1651,7 @@ CREATE FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint,
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
+
     end_group bytea := coalesce(only_group || set_byte(' ', 0, 2 + 1),
         decode(repeat('ff', 248 + 1), 'hex'));
 BEGIN
@@ -1623,6 +1679,7 @@ BEGIN
     END IF;
 
     IF wanted_state = 0 THEN
+
         RETURN QUERY
         (SELECT e.rank::int, e.available_at, e.seq FROM "jobqueue".jobqueue_ready e
             WHERE e.queue = queue_name
@@ -1641,6 +1698,7 @@ BEGIN
                 AND e.rank = after_rank AND after_rank >= 0
             ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
+
         SELECT e.rank, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
             WHERE e.queue = queue_name AND e.due <= now_ms
 
@@ -1665,7 +1723,7 @@ BEGIN
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
             ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
         ORDER BY 2, 3 LIMIT max_jobs;
-    ELSIF wanted_state < 0 THEN
+    ELSIF wanted_state = -1 THEN
         RETURN QUERY SELECT 0, 0::bigint, j.seq FROM "jobqueue".jobqueue_job j
         WHERE (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name AND (failures > 0 OR crashes > 0 OR suspensions > 0) AND state = 0 AND awaited IS NULL AND CASE WHEN j.failures > 0 OR j.crashes > 0 THEN j.seq NOT IN (SELECT r.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms) ELSE coalesce(j.releases, 0) = 0 AND j.available_at > now_ms AND (SELECT d.error IS NOT NULL FROM "jobqueue".jobqueue_job_detail d WHERE d.seq = j.seq) END
         ORDER BY j.queue, j.seq LIMIT max_jobs;
@@ -1678,6 +1736,7 @@ BEGIN
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
+
         RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM "jobqueue".jobqueue_dead_reasons(reason_filter) code, LATERAL (
 
             SELECT j.died_at, j.seq FROM "jobqueue".jobqueue_job j
@@ -1686,6 +1745,7 @@ BEGIN
             ORDER BY j.reason DESC, j.died_at DESC, j.seq DESC LIMIT max_jobs) k
         ORDER BY 2, 3 LIMIT max_jobs;
     ELSE
+
         RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM "jobqueue".jobqueue_dead_reasons(reason_filter) code, LATERAL (
             SELECT j.died_at, j.seq FROM "jobqueue".jobqueue_job j
             WHERE j.queue = queue_name AND j.died_at IS NOT NULL AND j.reason = code
@@ -1782,6 +1842,18 @@ BEGIN
     RETURN FOUND;
 END $$;
 
+CREATE FUNCTION jobqueue.jobqueue_lock_unreserved_jobs(ids text[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    RETURN ARRAY(
+        SELECT (
+            SELECT j.seq FROM "jobqueue".jobqueue_job j
+            WHERE j.id = u.id AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = j.seq OFFSET 0)
+            FOR UPDATE)
+        FROM unnest(ids) u(id));
+END $$;
+
 CREATE FUNCTION jobqueue.jobqueue_maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1835,6 +1907,7 @@ DECLARE
     now_ms bigint := "jobqueue".jobqueue_now_ms();
     ids text[];
 BEGIN
+
     IF "jobqueue".jobqueue_journal_changes(seqs, 2, dead_reason) THEN
         PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
     END IF;
@@ -1846,7 +1919,10 @@ BEGIN
         WHERE j.seq = ANY (seqs) RETURNING j.id)
     SELECT array_agg(u.id) INTO ids FROM updated u;
     PERFORM "jobqueue".jobqueue_append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
-    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs)) WHERE dead_reason = 11;
+
+    IF dead_reason = 11 THEN
+        PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs));
+    END IF;
     PERFORM "jobqueue".jobqueue_notify_jobs_ended(ids, now_ms);
 END $$;
 
@@ -1903,9 +1979,11 @@ BEGIN
         RETURNING e.seq)
     SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
     INTO were_ready, moved;
+
     IF were_ready <> '{}' THEN
         PERFORM "jobqueue".jobqueue_journal_changes(were_ready, 0);
     END IF;
+
     WITH updated AS (
         UPDATE "jobqueue".jobqueue_job j SET rank = j.rank | 1, (group_name, available_at, admission) = (
             SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, j.seq) i)
@@ -1991,7 +2069,8 @@ DECLARE
         SELECT l.key FROM "jobqueue".jobqueue_listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
-    IF 0 > ANY (listeners) THEN -- see register_watch()
+
+    IF 0 > ANY (listeners) THEN
         listeners := ARRAY(
             SELECT l.key FROM unnest(listeners) k, LATERAL (
                 SELECT * FROM "jobqueue".jobqueue_listener x
@@ -2000,6 +2079,7 @@ BEGIN
                 OFFSET 0) l
             ORDER BY l.busy, random());
     END IF;
+
     IF listeners = '{}' AND NOT always THEN
         RETURN;
     ELSIF due_at > now_ms THEN
@@ -2034,6 +2114,7 @@ CREATE FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_v
 DECLARE
     job record;
 BEGIN
+
     PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0);
     UPDATE "jobqueue".jobqueue_job j SET
         group_name = job_group, admission = 0,
@@ -2080,6 +2161,7 @@ BEGIN
         WHERE j.lane IS NOT NULL LIMIT limits[1];
         RETURN;
     END IF;
+
     IF EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name) THEN
         SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
         INTO arrival_lanes, arrival_times, ignores_gaps
@@ -2088,7 +2170,8 @@ BEGIN
     END IF;
     RETURN QUERY SELECT r.ordinal - 1, head.*
     FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
-        SELECT j.*, e.place < 0, (e.place + 20) % 20, e.available_at, e.seq,
+        SELECT j.*, e.place < 0 AS goes_first, (e.place + 20) % 20 AS rank,
+            e.available_at, e.seq,
             CASE WHEN with_bodies THEN (SELECT x.body FROM "jobqueue".jobqueue_job x WHERE x.seq = e.seq) END
         FROM "jobqueue".jobqueue_scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
                 ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
@@ -2277,7 +2360,9 @@ BEGIN
     id := coalesce(id, "jobqueue".jobqueue_new_id());
     PERFORM "jobqueue".jobqueue_check_label('queue', queue, 128);
     PERFORM "jobqueue".jobqueue_check_label('name', name, 255);
-    PERFORM "jobqueue".jobqueue_check_label('group_name', group_name, 128) WHERE group_name IS NOT NULL;
+    IF group_name IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_check_label('group_name', group_name, 128);
+    END IF;
     PERFORM "jobqueue".jobqueue_check_json(coalesce(payload, 'null'));
     IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$|,' THEN
         PERFORM "jobqueue".jobqueue_reject('queue', 'free of commas and of leading or trailing spaces');
@@ -2299,6 +2384,7 @@ BEGIN
         PERFORM "jobqueue".jobqueue_reject('id',
             '1 to 128 characters from A-Z a-z 0-9 _ . : - and begin with a letter or digit');
     END IF;
+
     result := ("jobqueue".jobqueue_push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
         coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
         is_journaled => 0, is_tracked => 0, dedup_ms => 0)).result;
@@ -2309,20 +2395,22 @@ CREATE FUNCTION jobqueue.jobqueue_push_failure_hooks(positions integer[], number
     AS $$
 BEGIN
     PERFORM "jobqueue".jobqueue_push_items(
-        versions => array_agg(numbers[i * 4 + 2]::int),
-        ranks => array_agg(numbers[i * 4 + 3]::smallint),
+        versions => array_agg(numbers[first_number + 1]::int),
+        ranks => array_agg(numbers[first_number + 2]::smallint),
         delays => '{}',
-        times => CASE WHEN bool_and(numbers[i * 4 + 4] = 0) THEN '{}'
-            ELSE array_agg("jobqueue".jobqueue_resolve_due(numbers[i * 4 + 4], "jobqueue".jobqueue_now_ms())) END,
-        ids => array_agg(convert_from(strings[i * 6 + 1], 'UTF8')),
-        queues => array_agg(convert_from(strings[i * 6 + 2], 'UTF8')),
-        names => array_agg(convert_from(strings[i * 6 + 3], 'UTF8')),
-        keys => array_agg(strings[i * 6 + 4]),
-        headers => array_agg(strings[i * 6 + 5]),
-        bodies => array_agg(strings[i * 6 + 6]),
+        times => CASE WHEN bool_and(numbers[first_number + 3] = 0) THEN '{}'
+            ELSE array_agg("jobqueue".jobqueue_resolve_due(numbers[first_number + 3], "jobqueue".jobqueue_now_ms())) END,
+        ids => array_agg(convert_from(strings[first_string + 0], 'UTF8')),
+        queues => array_agg(convert_from(strings[first_string + 1], 'UTF8')),
+        names => array_agg(convert_from(strings[first_string + 2], 'UTF8')),
+        keys => array_agg(strings[first_string + 3]),
+        headers => array_agg(strings[first_string + 4]),
+        bodies => array_agg(strings[first_string + 5]),
         max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
-    FROM generate_series(0, cardinality(numbers) / 4 - 1) i
-    WHERE numbers[i * 4 + 1] = ANY (positions)
+    FROM (
+        SELECT i * 4 + 1 AS first_number, i * 6 + 1 AS first_string
+        FROM generate_series(0, cardinality(numbers) / 4 - 1) i) hook
+    WHERE numbers[first_number + 0] = ANY (positions)
     HAVING count(*) > 0;
 END $$;
 
@@ -2348,16 +2436,18 @@ DECLARE
     common_group bytea := CASE WHEN cardinality(group_names) = 1 THEN group_names[1] END;
     common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
     has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
-    grouped bigint[];
+    seqs_to_block bigint[];
     item_flags smallint;
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM "jobqueue".jobqueue_capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
         OR (check_keys_first AND num_nonnulls(VARIADIC keys) > 0);
+
     remaining bigint[];
     initially_remaining bigint[];
     limited_index int;
 BEGIN
+
     IF NOT one_by_one THEN
 
         BEGIN
@@ -2390,14 +2480,14 @@ BEGIN
             )
             SELECT coalesce(min(n.available_at), now_ms),
                 array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
-            INTO earliest, grouped FROM inserted n WHERE has_delays OR has_groups;
+            INTO earliest, seqs_to_block FROM inserted n WHERE has_delays OR has_groups;
         EXCEPTION WHEN unique_violation THEN
             one_by_one := true;
         END;
     END IF;
 
-    IF grouped IS NOT NULL THEN
-        PERFORM "jobqueue".jobqueue_block_jobs(grouped);
+    IF seqs_to_block IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_block_jobs(seqs_to_block);
     END IF;
 
     IF one_by_one THEN
@@ -2438,6 +2528,7 @@ BEGIN
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
+
         PERFORM "jobqueue".jobqueue_merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
 
         PERFORM "jobqueue".jobqueue_await_standbys();
@@ -2471,6 +2562,7 @@ DECLARE
     new_seq bigint;
     existing record;
 BEGIN
+
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
             INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name,
@@ -2523,6 +2615,7 @@ DECLARE
     new_seq bigint;
     has_listeners boolean;
 BEGIN
+
     INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
     SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
     WHERE due = 0 AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name)
@@ -2649,6 +2742,7 @@ DECLARE
 
     own_txid bigint := txid_current();
 BEGIN
+
     WITH unfinished(txid) AS MATERIALIZED (
         SELECT e.txid FROM (VALUES (false), (true)) v(arrivals),
             "jobqueue".jobqueue_scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
@@ -2768,6 +2862,8 @@ CREATE FUNCTION jobqueue.jobqueue_remaining_capacity(queue_name text, wanted big
     LANGUAGE plpgsql
     AS $$
 DECLARE
+    max_deltas CONSTANT int := 100;
+    large_size CONSTANT int := 10000;
     capacity bigint;
     known record;
     actual record;
@@ -2779,7 +2875,7 @@ BEGIN
     SELECT sum(d.delta) AS size, bool_or(d.counted) AS counted, count(*) AS deltas,
         max(d.valid_until) AS valid_until
     INTO known FROM "jobqueue".jobqueue_size_delta d WHERE d.queue = queue_name;
-    IF known.deltas >= 100 THEN
+    IF known.deltas >= max_deltas THEN
         PERFORM "jobqueue".jobqueue_compact_size_deltas(queue_name);
     END IF;
     IF known.counted AND (known.size + wanted <= capacity OR known.valid_until > "jobqueue".jobqueue_now_ms()) THEN
@@ -2796,8 +2892,8 @@ BEGIN
 
     INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta, counted, valid_until)
     SELECT queue_name, actual.size - actual.recorded, true,
-        CASE WHEN actual.size >= 10000 THEN "jobqueue".jobqueue_now_ms() + least(actual.size / 300, 1000) END
-    WHERE actual.size <> actual.recorded OR actual.size >= 10000 OR known.counted IS NOT TRUE;
+        CASE WHEN actual.size >= large_size THEN "jobqueue".jobqueue_now_ms() + least(actual.size / 300, 1000) END
+    WHERE actual.size <> actual.recorded OR actual.size >= large_size OR known.counted IS NOT TRUE;
     RETURN capacity - actual.size;
 END $$;
 
@@ -2889,8 +2985,10 @@ CREATE FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name 
 DECLARE
     key_owner record;
     target bigint;
+    new_seq bigint;
     owner_due_at bigint;
-    keeps_owner boolean := false;
+    owner_has_attachments boolean := false;
+    was_waiting boolean := false;
 BEGIN
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM "jobqueue".jobqueue_job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = 0 AND j.predecessor IS NULL;
@@ -2903,7 +3001,7 @@ BEGIN
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
         SELECT j.seq, j.available_at, j.has_attachments
-        INTO target, owner_due_at, keeps_owner FROM "jobqueue".jobqueue_job j
+        INTO target, owner_due_at, owner_has_attachments FROM "jobqueue".jobqueue_job j
         WHERE j.seq = key_owner.seq AND j.state = 0 AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
             AND j.queue IS NOT DISTINCT FROM job_queue -- unlike `=`, this selects no index
@@ -2922,11 +3020,17 @@ BEGIN
         RETURN;
     END IF;
 
-    IF (CASE WHEN keeps_owner THEN false ELSE "jobqueue".jobqueue_remove_entries(target) <> '{}' END) THEN
+    IF NOT owner_has_attachments THEN
+        was_waiting := "jobqueue".jobqueue_remove_entries(target) <> '{}';
+    END IF;
+    IF was_waiting THEN
         result := 2;
         owner_id := "jobqueue".jobqueue_overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, is_tracked, max_wait, now_ms);
-    ELSIF NOT keeps_owner AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = key_owner.seq) THEN
+    ELSIF NOT owner_has_attachments
+        AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = key_owner.seq)
+    THEN
+
         result := 3;
     ELSIF remaining <= 0 THEN
         result := -15;
@@ -2935,14 +3039,14 @@ BEGIN
             header, body, group_name, tracked, dedup_ms, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
             job_header, job_body, job_group, is_tracked, job_dedup_ms, key_owner.seq)
-        ON CONFLICT DO NOTHING RETURNING seq INTO target;
+        ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
         IF NOT FOUND THEN
             result := -11;
             RETURN;
         END IF;
 
-        UPDATE "jobqueue".jobqueue_job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
-        PERFORM "jobqueue".jobqueue_add_entry(target, job_queue, job_rank, due_at, length(job_body), now_ms,
+        UPDATE "jobqueue".jobqueue_job j SET successor = new_seq, has_detail = true WHERE j.seq = key_owner.seq;
+        PERFORM "jobqueue".jobqueue_add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
             job_group IS NOT NULL, successor => true);
         result := 2;
         owner_id := job_id;
@@ -3014,6 +3118,7 @@ DECLARE
     total bigint := 0;
 BEGIN
     SET LOCAL synchronous_commit = off;
+
     WHILE total < max_jobs LOOP
         SELECT r.worker, EXISTS (SELECT FROM "jobqueue".jobqueue_worker w WHERE w.key = r.worker OFFSET 0)
         INTO worker_key, has_record
@@ -3090,10 +3195,12 @@ DECLARE
     job record;
 BEGIN
     PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 4);
+
     PERFORM "jobqueue".jobqueue_free_capacity(j.queue, -1) FROM "jobqueue".jobqueue_job j
     WHERE j.seq = job_seq AND j.reason = 11;
     UPDATE "jobqueue".jobqueue_job j SET
         state = 0, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+
         rank = j.rank | 1, group_name = substr(j.group_name, 1, position(set_byte(' ', 0, 2) IN j.group_name || set_byte(' ', 0, 2)) - 1),
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
@@ -3154,7 +3261,7 @@ CREATE FUNCTION jobqueue.jobqueue_scan_journal(queue_name text, arrivals boolean
         LIMIT max_rows) e
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint, only_if_unset boolean) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint) RETURNS bigint
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3166,13 +3273,9 @@ CREATE FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint
 DECLARE
     old_value bigint := "jobqueue".jobqueue_get_capacity(queue_name);
 BEGIN
-    IF old_value IS NOT NULL AND only_if_unset THEN
-        RETURN old_value;
-    END IF;
-    INSERT INTO "jobqueue".jobqueue_capacity AS c (queue, value) VALUES (queue_name, new_value)
-    ON CONFLICT (queue) DO UPDATE
-        SET value = CASE WHEN only_if_unset THEN c.value ELSE excluded.value END
-    RETURNING c.value INTO new_value;
+    INSERT INTO "jobqueue".jobqueue_capacity (queue, value) VALUES (queue_name, new_value)
+    ON CONFLICT (queue) DO UPDATE SET value = excluded.value;
+
     IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
         DELETE FROM "jobqueue".jobqueue_size_delta d WHERE d.queue = queue_name;
     END IF;
@@ -3215,8 +3318,10 @@ BEGIN
     IF job_state <> 4 AND "jobqueue".jobqueue_remove_entries(job_seq) = '{}' THEN
         RETURN -12;
     END IF;
-    PERFORM "jobqueue".jobqueue_notify_queue(source, now_ms, now_ms)
-    WHERE "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0);
+
+    IF "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0) THEN
+        PERFORM "jobqueue".jobqueue_notify_queue(source, now_ms, now_ms);
+    END IF;
 
     UPDATE "jobqueue".jobqueue_job j SET
         queue = target, group_name = nullif(substr(j.group_name, 1, position(set_byte(' ', 0, 2) IN j.group_name || set_byte(' ', 0, 2)) - 1), decode('01', 'hex')),
@@ -3228,9 +3333,10 @@ BEGIN
     IF job.has_attachments THEN
         UPDATE "jobqueue".jobqueue_attachment a SET queue = target WHERE a.queue = source AND a.seq = job_seq;
     END IF;
-    PERFORM "jobqueue".jobqueue_add_entry(
-        job_seq, target, job.rank, job.available_at, job.size, now_ms, job.group_name IS NOT NULL)
-    WHERE job_state <> 4;
+    IF job_state <> 4 THEN
+        PERFORM "jobqueue".jobqueue_add_entry(job_seq, target, job.rank, job.available_at, job.size, now_ms,
+            needs_admission => job.group_name IS NOT NULL);
+    END IF;
     RETURN 0;
 END $$;
 
@@ -3238,7 +3344,6 @@ CREATE FUNCTION jobqueue.jobqueue_settle_many(worker_key integer, now_ms bigint,
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    field_count CONSTANT int := 18;
 
     base int;
     series_seqs bigint[];
@@ -3253,28 +3358,35 @@ DECLARE
     requeued bigint[];
 BEGIN
     FOR i IN 1 .. cardinality(errors) LOOP
-        base := (i - 1) * field_count;
-        series_seqs := series_seqs || numbers[base + 1];
-        series_delays := series_delays || numbers[base + 5];
+        base := (i - 1) * 18 + 1;
+        series_seqs := series_seqs || numbers[base + 0];
+        series_delays := series_delays || numbers[base + 4];
         series_errors := series_errors || errors[i];
         series_entries := series_entries || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 18] = 0;
+        CONTINUE WHEN numbers[base + 17] = 0;
 
-        job_nonce := numbers[base + 2];
-        op := numbers[base + 3];
+        job_nonce := numbers[base + 1];
+        op := numbers[base + 2];
         IF op IN (5, 4, 6) THEN
             accepted := CASE WHEN "jobqueue".jobqueue_update_reserved_job(
                 worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
         ELSE
             accepted := "jobqueue".jobqueue_settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
-                dead_reason => numbers[base + 4], keep_ms => numbers[base + 6],
-                new_failures => numbers[base + 7], new_crashes => numbers[base + 8],
-                new_releases => numbers[base + 9], new_stalls => numbers[base + 10],
-                new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
-                drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
-                awaits => numbers[base + 15] <> 0, new_snoozed_for => numbers[base + 16],
-                new_rank => numbers[base + 17], new_header => new_headers[i],
+                dead_reason => numbers[base + 3],
+                keep_ms => numbers[base + 5],
+                new_failures => numbers[base + 6],
+                new_crashes => numbers[base + 7],
+                new_releases => numbers[base + 8],
+                new_stalls => numbers[base + 9],
+                new_snoozes => numbers[base + 10],
+                new_snoozed_since => numbers[base + 11],
+                drop_body => numbers[base + 12] <> 0,
+                new_suspensions => numbers[base + 13],
+                awaits => numbers[base + 14] <> 0,
+                new_snoozed_for => numbers[base + 15],
+                new_rank => numbers[base + 16],
+                new_header => new_headers[i],
                 new_body => new_bodies[i],
                 new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
@@ -3319,6 +3431,7 @@ DECLARE
 
     changed record;
 BEGIN
+
     WITH deleted AS (
         DELETE FROM "jobqueue".jobqueue_reserved r
         WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
@@ -3327,6 +3440,7 @@ BEGIN
     IF accepted IS NULL THEN
         RETURN NULL;
     ELSIF cardinality(accepted) < cardinality(seqs) THEN
+
         accepted := ARRAY(SELECT a FROM unnest(accepted) a ORDER BY array_position(seqs, a));
         history_entries := "jobqueue".jobqueue_items_of_jobs(history_entries, seqs, accepted);
         results := "jobqueue".jobqueue_items_of_jobs(results, seqs, accepted);
@@ -3380,14 +3494,18 @@ BEGIN
         END IF;
 
     WHEN 1 THEN
+
         IF new_body IS NOT NULL THEN
-            PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0) WHERE new_group IS NOT NULL;
+            IF new_group IS NOT NULL THEN
+                PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0);
+            END IF;
             UPDATE "jobqueue".jobqueue_job j SET
                 header = new_header, body = new_body, rank = new_rank,
                 admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
                 group_name = coalesce(new_group, j.group_name)
             WHERE j.seq = ANY (seqs);
         END IF;
+
         PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0, kept_flags => 2);
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
@@ -3451,7 +3569,10 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN 7 THEN
-        PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0) WHERE new_group IS NOT NULL;
+
+        IF new_group IS NOT NULL THEN
+            PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0);
+        END IF;
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
                 admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
@@ -3465,6 +3586,7 @@ BEGIN
 
     IF adds_detail THEN
         PERFORM "jobqueue".jobqueue_append_history(seqs, history_entries, errors, results);
+
         IF cardinality(changed.seqs) IS DISTINCT FROM cardinality(seqs) THEN
             DELETE FROM "jobqueue".jobqueue_job_detail d
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
@@ -3528,6 +3650,7 @@ BEGIN
     IF state IS NULL OR (state.claimed_until > "jobqueue".jobqueue_now_ms() AND NOT by_force) THEN
         RETURN;
     END IF;
+
     SET LOCAL synchronous_commit = off;
     IF state.recount_at <= "jobqueue".jobqueue_now_ms() THEN
         PERFORM "jobqueue".jobqueue_recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
@@ -3554,13 +3677,15 @@ BEGIN
     DELETE FROM "jobqueue".jobqueue_activity a WHERE a.ctid = ANY (ARRAY(
         SELECT x.ctid FROM "jobqueue".jobqueue_activity x WHERE x.kind = of_kind AND x.at < since
         ORDER BY x.at LIMIT max_expired FOR UPDATE SKIP LOCKED));
+
     DELETE FROM "jobqueue".jobqueue_activity a WHERE a.ctid = ANY (ARRAY(
         SELECT x.ctid FROM "jobqueue".jobqueue_activity x WHERE x.ctid = ANY (ARRAY(
             SELECT w.id FROM (
                 SELECT e.ctid AS id,
-                    sum(e.weight) OVER (ORDER BY e.at DESC, e.label DESC) - e.weight AS newer
+                    sum(e.weight) OVER (ORDER BY e.at DESC, e.label DESC) - e.weight
+                        AS newer_weight
                 FROM "jobqueue".jobqueue_activity e WHERE e.kind = of_kind AND e.queue = queue_name) w
-            WHERE w.newer >= max_weight))
+            WHERE w.newer_weight >= max_weight))
         FOR UPDATE SKIP LOCKED));
 END $$;
 
@@ -3584,25 +3709,21 @@ CREATE FUNCTION jobqueue.jobqueue_update_jobs(ids text[], action bigint, states 
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-
-    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id
-        AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
-        FROM unnest(ids) u(id));
+    seqs bigint[] := "jobqueue".jobqueue_lock_unreserved_jobs(ids);
     now_ms bigint := "jobqueue".jobqueue_now_ms();
     results int[] := array_fill(-12, ARRAY[cardinality(ids)]);
     to_delete bigint[];
+    not_deleted bigint[];
     job record;
 BEGIN
-    FOR job IN SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
+    FOR job IN
+        SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
             WHEN only_plain AND (j.journaled OR j.has_attachments) THEN -23
             WHEN action = 1 THEN 0
             WHEN j.keep_until <= now_ms THEN -14
             WHEN j.state = 0 AND "jobqueue".jobqueue_is_successor(j.predecessor) THEN -11
             WHEN j.state = 0 AND j.awaited IS NOT NULL THEN -1
-
-            WHEN j.state = 4 AND EXISTS (
-                SELECT FROM "jobqueue".jobqueue_job o WHERE o.queue = j.queue AND o.unique_key = j.unique_key
-                    AND o.state = 0 AND o.predecessor IS NULL OFFSET 0) THEN -11
+            WHEN j.state = 4 AND "jobqueue".jobqueue_key_has_owner(j.queue, j.unique_key) THEN -11
             ELSE 0 END AS result
         FROM unnest(seqs) WITH ORDINALITY u(seq, i),
             LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
@@ -3610,6 +3731,7 @@ BEGIN
     LOOP
         results[job.i] := job.result;
         CONTINUE WHEN job.result <> 0 OR dry_run;
+
         IF action = 1 THEN
             to_delete := to_delete || job.seq;
         ELSIF action = 2 THEN
@@ -3624,6 +3746,7 @@ BEGIN
             END IF;
             PERFORM "jobqueue".jobqueue_end_delay(job.seq, job.available_at, now_ms);
         ELSIF job.unique_key IS NULL AND new_body IS NULL THEN
+
             PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
@@ -3636,11 +3759,14 @@ BEGIN
         END IF;
     END LOOP;
 
-    to_delete := "jobqueue".jobqueue_delete_unreserved("jobqueue".jobqueue_delete_unreserved(to_delete));
-    RETURN QUERY SELECT CASE WHEN u.seq = ANY (to_delete) THEN -12 ELSE u.result END
+    not_deleted := "jobqueue".jobqueue_delete_unreserved(to_delete);
+    not_deleted := "jobqueue".jobqueue_delete_unreserved(not_deleted);
+    RETURN QUERY SELECT CASE WHEN u.seq = ANY (not_deleted) THEN -12 ELSE u.result END
     FROM unnest(seqs, results) u(seq, result);
 
-    PERFORM "jobqueue".jobqueue_await_standbys() WHERE NOT dry_run;
+    IF NOT dry_run THEN
+        PERFORM "jobqueue".jobqueue_await_standbys();
+    END IF;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) RETURNS boolean
@@ -3664,12 +3790,13 @@ BEGIN
     WHEN 4 THEN
         UPDATE "jobqueue".jobqueue_job j SET predecessor = 0
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
-        PERFORM "jobqueue".jobqueue_promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms)
-        WHERE successor_seq IS NOT NULL;
+        IF successor_seq IS NOT NULL THEN
+            PERFORM "jobqueue".jobqueue_promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms);
+        END IF;
 
     WHEN 6 THEN
         IF "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0,
-            kept_flags => -1, added_flags => 8)
+            kept_flags => ~0, added_flags => 8)
         THEN
             UPDATE "jobqueue".jobqueue_job j SET admission = j.admission | 8 WHERE j.seq = job_seq;
         END IF;
@@ -4008,74 +4135,74 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	34957	2011000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	29539	1647000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
-3	1433117400000	1	0	10	0	1	0	default	\\x02	\\x
-3	1433117400000	1	3	1	0	0	0	default	\\x03	\\x
+3	1433117400000	1	0	10	1	1	0	default	\\x02	\\x
+3	1433117400000	1	2	1	0	0	0	default	\\x03	\\x
 3	1433117400000	1	0	0	0	1	0	default	\\x08	\\x
-3	1433117400000	1	0	1	2	0	0	default	\\x09	\\x
-3	1433117400000	1	1	10	0	0	0	default	\\x0a	\\x
-3	1433117400000	1	473	93000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	1	1	1	1	0	default	\\x09	\\x
+3	1433117400000	1	1	9	0	0	0	default	\\x0a	\\x
+3	1433117400000	1	454	70000	2	2	0	limited	\\x00	\\x
 3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	0	0	0	2	0	limited	\\x09	\\x
-0	1433117400450	10	8	1375	0	0	0	default	\\xafe0e42dd2b507	\\x010001000000a8b8d0e3da29c2b9d0e3da298901c6030100c603f890020804646f6e65046e6f746500000fde0001d90130d907747261636b65641a6578616d706c653a31353830383a636366306534326264383266010001000000acb8d0e3da29ceb9d0e3da299701f4020080b89929f402f89002050a6964656d706f74656e74046e6f746500000cde0001d90130d9046f6e63651a6578616d706c653a31353830383a636366306534326264383266010001000000c0b8d0e3da2986bad0e3da29c401aa010000aa01f89102082430313464616337342d316333372d373138642d386534312d643935373866336236313463046e6f746539016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c74000fde0001d90130d907636861696e20301a6578616d706c653a31353830383a636366306534326264383266010001000000c7b8d0e3da29a3bad0e3da29d901a0020000a002f89102082430313464616337342d316334352d373532372d393635372d643935376561356330636434046e6f746539016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74000fde0001d90130d907626174636820301a6578616d706c653a31353830383a636366306534326264383266010001000000ddb8d0e3da29b2bad0e3da29d201d6020000d602f891020b2430313464616337342d316335622d373162612d613065322d643935373834616335623765046e6f74653e016d81a16693d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74a46c6566740012de0001d90130d90a6772617068206c6566741a6578616d706c653a31353830383a636366306534326264383266010001000000b0bad0e3da29c9bad0e3da2917e4010000e401f891020f2430313464616337342d316334352d373532372d393635372d6439353765613563306363350863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c740016de0001d90130d90e6361746368206f662062617463681a6578616d706c653a31353830383a636366306534326264383266010001000000c0bad0e3da29d0bad0e3da290ee9010000e901f891020c2430313464616337342d316433652d373165372d626164332d643935373934633637316436046e6f746539016d81a16692d929666c6f777e30313464616337342d316433652d373165372d626164332d643935373934633637316435a764656661756c740013de0001d90130d90b6669727374206368696c641a6578616d706c653a31353830383a636366306534326264383266010001000000eebad0e3da2982bbd0e3da2911920200009202f891020f2430313464616337342d316436632d373538612d623638622d643935376435336534323232046e6f746539016d81a16692d929666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231a764656661756c740016de0001d90130d90e66696e6973686564206368696c641a6578616d706c653a31353830383a636366306534326264383266
-0	1433117400463	2	2	320	0	0	0	limited	\\xb741b7c6d53c1e	\\x010001000000e7b8d0e3da2989bbd0e3da292cf6010000f601f891020a09726571756573742d31046e6f746500056170693a3111de0001d90130d9097265717565737420311a6578616d706c653a31353830383a636366306534326264383266010001000000e9b8d0e3da298fbbd0e3da2931e3010000e301f891020a09726571756573742d32046e6f746500056170693a3111de0001d90130d9097265717565737420321a6578616d706c653a31353830383a636366306534326264383266
-1	1433117400000	1	0	0	1	4288	4288	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	228	228	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	833	475	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	2133	454	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	3	24882	11571	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	2593	2593	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	473	246	limited	\\x6e6f7465	\\x
-4	1433117400000	1	1	1805	0	0	35064	default	\\x617070726f76616c	\\x
-4	1433117400000	1	1	228	0	0	35064	default	\\x63616c6c6261636b	\\x
-4	1433117400000	1	2	833	0	0	35064	default	\\x6661696c5f6669727374	\\x
-4	1433117400000	1	7	2133	0	0	35064	default	\\x6e6f7465	\\x
-4	1433117400000	1	3	7219	0	0	35064	default	\\x6f72646572	\\x
-4	1433117400000	1	1	1308	0	0	35064	default	\\x72656d696e646572	\\x
-4	1433117400000	1	2	473	0	0	35064	limited	\\x6e6f7465	\\x
-5	1433116800000	1	8	1375	0	0	85799742	default	\\x	\\x38
-5	1433116800000	1	2	320	0	0	85799543	limited	\\x	\\x38
-6	1433117400000	1	0	2	2	833	1433117400361	default	\\x6661696c5f6669727374	\\x30313464616337342d316334352d373532372d393635372d6439353765613563306364350056616c75654572726f72
-3	1433117400000	1	4847	28000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	0	1	1	0	limited	\\x09	\\x
+0	1433117400365	10	8	1366	0	0	0	default	\\xd4a330239a43dd	\\x01000100000098b8d0e3da299fb9d0e3da297a8a0301008a038091020804646f6e65046e6f746500000fde0001d90130d907747261636b6564196578616d706c653a343032313a3430623364363837613563390100010000009db8d0e3da29a5b9d0e3da298201db020080b89929db02809102050a6964656d706f74656e74046e6f746500000cde0001d90130d9046f6e6365196578616d706c653a343032313a343062336436383761356339010001000000aeb8d0e3da29d1b9d0e3da29a201df010000df01809102082430313464616337342d316332362d373136662d613661372d643935376130633837646362046e6f746539016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000fde0001d90130d907636861696e2030196578616d706c653a343032313a343062336436383761356339010001000000b4b8d0e3da29e1b9d0e3da29a901a5020000a502809102082430313464616337342d316333312d373062392d623236642d643935373533316663653730046e6f746539016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000fde0001d90130d90762617463682030196578616d706c653a343032313a343062336436383761356339010001000000c1b8d0e3da29edb9d0e3da29aa01c7020000c7028091020b2430313464616337342d316333662d373166332d613332392d643935376436666237663338046e6f74653e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46c6566740012de0001d90130d90a6772617068206c656674196578616d706c653a343032313a343062336436383761356339010001000000ecb9d0e3da2981bad0e3da2914e0010000e0018091020f2430313464616337342d316333312d373062392d623236642d6439353735333166636536310863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c740016de0001d90130d90e6361746368206f66206261746368196578616d706c653a343032313a343062336436383761356339010001000000fab9d0e3da2988bad0e3da290c8202000082028091020c2430313464616337342d316366372d373762392d383538352d643935373864316466613231046e6f746539016d81a16692d929666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230a764656661756c740013de0001d90130d90b6669727374206368696c64196578616d706c653a343032313a343062336436383761356339010001000000a3bad0e3da29adbad0e3da2908ec010000ec018091020f2430313464616337342d316432312d373239362d383739632d643935373866343763653362046e6f746539016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c740016de0001d90130d90e66696e6973686564206368696c64196578616d706c653a343032313a343062336436383761356339
+0	1433117400378	2	2	318	0	0	0	limited	\\x9e724ec16bee90	\\x010001000000cdb8d0e3da29b4bad0e3da2920d8010000d8018091020a09726571756573742d31046e6f746500056170693a3111de0001d90130d909726571756573742031196578616d706c653a343032313a343062336436383761356339010001000000d0b8d0e3da29babad0e3da2926ee010000ee018091020a09726571756573742d32046e6f746500056170693a3111de0001d90130d909726571756573742032196578616d706c653a343032313a343062336436383761356339
+1	1433117400000	1	0	0	1	2533	2533	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	224	224	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	915	514	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	2078	394	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	3	21900	10503	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	1889	1889	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	454	238	limited	\\x6e6f7465	\\x
+4	1433117400000	1	1	994	0	0	34944	default	\\x617070726f76616c	\\x
+4	1433117400000	1	1	224	0	0	34944	default	\\x63616c6c6261636b	\\x
+4	1433117400000	1	2	915	0	0	34944	default	\\x6661696c5f6669727374	\\x
+4	1433117400000	1	7	2078	0	0	34944	default	\\x6e6f7465	\\x
+4	1433117400000	1	3	5737	0	0	34944	default	\\x6f72646572	\\x
+4	1433117400000	1	1	970	0	0	34944	default	\\x72656d696e646572	\\x
+4	1433117400000	1	2	454	0	0	34944	limited	\\x6e6f7465	\\x
+5	1433116800000	1	8	1366	0	0	85799777	default	\\x	\\x38
+5	1433116800000	1	2	318	0	0	85799628	limited	\\x	\\x38
+6	1433117400000	1	0	2	2	915	1433117400294	default	\\x6661696c5f6669727374	\\x30313464616337342d316333312d373062392d623236642d6439353735333166636537310056616c75654572726f72
+3	1433117400000	1	4643	20000	1	0	0	php	\\x00	\\x
 3	1433117400000	1	0	0	1	1	0	php	\\x02	\\x
 3	1433117400000	1	0	1	0	0	0	php	\\x08	\\x
 3	1433117400000	1	0	0	1	0	0	php	\\x09	\\x
-1	1433117400000	1	0	0	2	4847	3599	php	\\x696e766f696365	\\x
-4	1433117400000	1	2	970	0	0	35064	php	\\x696e766f696365	\\x
+1	1433117400000	1	0	0	2	4643	3399	php	\\x696e766f696365	\\x
+4	1433117400000	1	2	1100	0	0	34944	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c330000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017aed1d91b3f3dee7
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c230000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b8ebe6a7e48c0597
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741cf30000014dac741cf30000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000138d74a79ad43ee8b
-5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741cf30000014dac741cf30000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001cf3515c901db9cc9
+5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741cc30000014dac741cc30000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000120d259007c13de0b
+5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741cc40000014dac741cc40000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000159c5d8c19bdbc939
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741cf400000000000000000000014db19a78f400ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c4992db49e8451e9
-6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741d000000014dac741d00000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001d07e95047bab59aa
-6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741d0100000000000000000000014dad4fd70100ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000019cd3dfd614b9ade2
-4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741cdd0000014dac741cdf000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0016744d5069806efeb
-4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741d3b0000014dac741d3b000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b001ea7275a26fb2
-4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741d3c0000014dac741d3c000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001fe7287161230d2aa
-4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741d3d0000014dac741d6a000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316433652d373165372d626164332d643935373934633637316435000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316433652d373165372d626164332d64393537393463363731643600ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000015a9b74160d5fdca1
-4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741d6b00000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316436632d373538612d623638622d6439353764353365343232310000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316436632d373538612d623638622d64393537643533653432323200ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316436632d373538612d623638622d62666532643533653432323300ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001260cc9691cde87ca
-4	default	\\x6d666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741df60000014dac741df6000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010c9f789ed6d1f86a
-23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741df70000014dac741df8000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001839dc44fcd5d0cc7
-23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741dff00000000000000000000014dacab0c7f00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001a14367d91aa21d71
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac741e9300000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000100000000000000000191655bbf8214a49c
+5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741cc400000000000000000000014db19a78c400ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bfc9f0d08cc39169
+6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741ccd0000014dac741ccd000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010f141af53c5e8992
+6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741ccd00000000000000000000014dad4fd6cd00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000018a7918557d101dfa
+4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741cb30000014dac741cb4000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0014bf4f283d0d100ae
+4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741cf50000014dac741cf6000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001777e73b2a6136061
+4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741cf70000014dac741cf7000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001ef56903aaff45d16
+4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741cf70000014dac741d20000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316366372d373762392d383538352d64393537386431646661323100ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000010426c7fd0bd8a9c6
+4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741d2100000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316432312d373239362d383739632d6439353738663437636533610000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316432312d373239362d383739632d64393537386634376365336200ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316432312d373239362d383739632d62666532386634376365336300ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000102713d0fe08ab697
+4	default	\\x6d666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741d990000014dac741d99000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bedaa9dbe7d9e15a
+23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741d990000014dac741d9a000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d00000000000000000001000133e11f5a9e65ac63
+23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741da300000000000000000000014dacab0c2300ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000177e72660dbf6f2f1
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac741e3300000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000100000000000000000165f8b2d03242fe3c
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400169	15	19	limited	\\x6170693a31
-1433117400689	41	19	limited	\\x6163636f756e743a37
-1433117400690	42	19	limited	\\x6163636f756e743a37
+1433117400144	15	19	limited	\\x6170693a31
+1433117400596	41	19	limited	\\x6163636f756e743a37
+1433117400596	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400167	13	1433118000410	19	limited	\\x6170693a31
-1433117400687	40	1433118000703	19	limited	\\x6163636f756e743a37
+1433117400141	13	1433118000336	19	limited	\\x6170693a31
+1433117400594	40	1433118000610	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -4093,64 +4220,64 @@ COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 12	866	0	0	1433120400000	\N	866	0	periodic	{}	\N	\N	\N
 8	883	0	0	0	\N	883	0	later	{}	\N	\N	\N
-36	891	0	0	1433117460383	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-18	956	0	0	1433131800460	\N	956	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+36	891	0	0	1433117460313	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+18	956	0	0	1433131800376	\N	956	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800309	5	1	19	default	f	f
-1433131800321	6	1	19	default	f	f
-1748736600437	4	1	19	default	f	f
-1433121000576	23	1	19	php	f	f
-1433131800595	29	8	19	default	f	f
-1433131800683	39	12	19	crashed	f	f
-1433117400717	46	10	19	crashed	f	t
+1433203800261	5	1	19	default	f	f
+1433131800270	6	1	19	default	f	f
+1748736600362	4	1	19	default	f	f
+1433121000484	23	1	19	php	f	f
+1433131800507	29	8	19	default	f	f
+1433131800591	39	12	19	crashed	f	f
+1433117400622	46	10	19	crashed	f	t
 \.
 
 COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-10	1433117400153	1433117400153	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c45-7527-9657-bfe2ea5c0cd6	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74	\\xa762617463682032
-12	1433117400160	1433117400160	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c5b-71ba-a0e2-bfe284ac5b7f	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400169	1433117400169	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400104	1433117400104	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000258	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
-2	1433117400108	1433117400108	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800270	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
-3	1433117400108	1433117400108	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400273	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-22	1433117400435	1433117400435	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d6c-758a-b68b-bfe2d53e4223	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736600437	1433117400109	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231000000000000000000	\N	\\xc0
-5	1433203800309	1433117400109	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-6	1433131800321	1433117400109	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-17	1433117400349	1433117400349	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c37-718d-8e41-bfe28f3b614d	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c74	\\x9100
-9	1433117400135	1433117400135	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400361	\N	\N	\N	\N	\N	default	014dac74-1c45-7527-9657-d957ea5c0cd5	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74	\\xa762617463682031
-23	1433121000576	1433117400528	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117400584	1433117400584	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117400586	1433117400586	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117400591	1433117400591	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117400594	1433117400594	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117400595	1433117400595	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131800595	1433117400595	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
-32	1433117400597	1433117400597	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400602	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117400605	1433117400605	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1e16-744b-a004-0fac22b3e862	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741e16
-34	1433117400610	1433117400610	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117400614	1433117400614	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117400615	1433117400615	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117400616	1433117400616	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117400661	1433117400661	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
-39	1433131800683	1433117400669	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-41	1433117400689	1433117400689	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117400690	1433117400690	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-40	1433117400705	1433117400687	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117400717	1433117400717	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
-43	1433117400690	1433117400690	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
-44	1433117400691	1433117400691	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+10	1433117400125	1433117400125	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c31-70b9-b26d-bfe2531fce72	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74	\\xa762617463682032
+12	1433117400134	1433117400134	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c3f-71f3-a329-bfe2d6fb7f39	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400144	1433117400144	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400088	1433117400088	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000223	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400093	1433117400093	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800229	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400093	1433117400093	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400232	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+22	1433117400360	1433117400360	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d21-7296-879c-bfe28f47ce3c	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c74	\\xad77616974696e67206368696c64
+4	1748736600362	1433117400093	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361000000000000000000	\N	\\xc0
+5	1433203800261	1433117400094	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+6	1433131800270	1433117400094	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+17	1433117400284	1433117400284	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c26-716f-a6a7-bfe2a0c87dcc	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74	\\x9100
+9	1433117400116	1433117400116	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400294	\N	\N	\N	\N	\N	default	014dac74-1c31-70b9-b26d-d957531fce71	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74	\\xa762617463682031
+23	1433121000484	1433117400441	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+24	1433117400494	1433117400494	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117400496	1433117400496	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+26	1433117400502	1433117400502	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117400506	1433117400506	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117400506	1433117400506	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+29	1433131800507	1433117400507	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117400507	1433117400507	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117400508	1433117400508	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117400509	1433117400509	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400515	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117400520	1433117400520	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1dbe-70d4-9963-0facbbb476fb	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741dbe
+34	1433117400525	1433117400525	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117400532	1433117400532	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117400533	1433117400533	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117400534	1433117400534	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117400570	1433117400570	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131800591	1433117400577	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+41	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+40	1433117400612	1433117400594	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117400622	1433117400622	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+43	1433117400597	1433117400597	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+44	1433117400598	1433117400598	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x9ad30000014dac741cb1d30000014dac741cb1db0000001a6578616d706c653a31353830383a636366306534326264383266db00000004646f6e65c0c0c0c2d300000000000001c6d30000000000008878"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741ccfd30000014dac741ccfdb0000001a6578616d706c653a31353830383a636366306534326264383266db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000001dbd30000000000008878"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741d27d30000014dac741d27db0000001a6578616d706c653a31353830383a636366306534326264383266db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d30000000000000166d300000000000088f8"}	\N
-32	\N	{"\\\\x9ad30000014dac741e16d30000014dac741e16c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741e63d30000014dac741e64db0000001a6578616d706c653a31353830383a636366306534326264383331db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
+1	\N	{"\\\\x9ad30000014dac741c92d30000014dac741c92db000000196578616d706c653a343032313a343062336436383761356339db00000004646f6e65c0c0c0c2d3000000000000018ad30000000000008880"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741ca6d30000014dac741ca6db000000196578616d706c653a343032313a343062336436383761356339db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d30000000000000191d30000000000008880"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741ce4d30000014dac741ce4db000000196578616d706c653a343032313a343062336436383761356339db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d30000000000000202d30000000000008880"}	\N
+32	\N	{"\\\\x9ad30000014dac741dbed30000014dac741dbec0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741e06d30000014dac741e07db000000196578616d706c653a343032313a343062336436383761356362db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -4159,66 +4286,66 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316333372d373138642d386534312d643935373866336236313465000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001d7d132a64c1c932d
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333372d373138642d386534312d643935373866336236313363000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001362d6c36b5065820
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316333372d373138642d386534312d643935373866336236313364000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001318084f4edbc8a35
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333372d373138642d386534312d643935373866336236313365000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100013bc41c556871f75e
-default	\\x55666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462012d9b667f8e9ac430
-default	\\x4630313464616337342d316334352d373532372d393635372d6439353765613563306364336e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316334352d373532372d393635372d643935376561356330636334000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100010b572d979d27c2ad
-default	\\x4630313464616337342d316334352d373532372d393635372d6439353765613563306364336e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316334352d373532372d393635372d643935376561356330636336000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001adeba5133ac9548f
-default	\\x55666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433010a8474a8358b2afd
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316335622d373162612d613065322d6439353738346163356237640136aa761f57b94bfc
-default	\\x66cfcecb9b9e9cc8cbd2ce9ccbcad2c8cacdc8d2c6c9cac8d29bc6cac89a9eca9ccf9c9bcc	\\x0000000000000029666c6f777e30313464616337342d316334352d373532372d393635372d64393537656135633063643300000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316334352d373532372d393635372d643935376561356330636435000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c450000014dac741c49000000000000000000000000000000000000014dac741d4d00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001e15a140cb534557d
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646364000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001b20582110257b543
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646262000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100019c3d8c0f9c7b2f38
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646263000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000190aade8e23f238c7
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646264000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e810fad3085126f2
+default	\\x55666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316332362d373136662d613661372d6439353761306338376463610113fb460cd29f474e
+default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653630000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f8e92bab53f42dd5
+default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653632000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017b9b087f2a01876f
+default	\\x55666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316333312d373062392d623236642d6439353735333166636536660187d358b2258e096b
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316333662d373166332d613332392d6439353764366662376633370143af00dc61e49cf4
+default	\\x66cfcecb9b9e9cc8cbd2ce9cccced2c8cf9dc6d29dcdc99bd29bc6cac8caccce999c9ac999	\\x0000000000000029666c6f777e30313464616337342d316333312d373062392d623236642d64393537353331666365366600000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653731000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c320000014dac741c37000000000000000000000000000000000000014dac741d0600000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001fb459cd256433269
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9cccc8d2c8cec79bd2c79acbced29bc6cac8c799cc9dc9cecb9d	\\x0000000000000029666c6f777e30313464616337342d316333372d373138642d386534312d64393537386633623631346200000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c390000000000000000000000000000000000000000000000000000014dac741d0a00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001f92d80e8145b863f
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134626e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
+default	\\x66cfcecb9b9e9cc8cbd2ce9ccdc9d2c8cec999d29ec99ec8d29bc6cac89ecf9cc7c89b9c9e	\\x0000000000000029666c6f777e30313464616337342d316332362d373136662d613661372d64393537613063383764636100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c270000000000000000000000000000000000000000000000000000014dac741cd5000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000018939451705ca3f77
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316335622d373162612d613065322d643935373834616335623830000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001aeafbb85e40b6ce1
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316335622d373162612d613065322d643935373834616335623665000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015f5d1d6b55425d71
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316335622d373162612d613065322d643935373834616335623666000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001b337654838d309ac
-default	\\x4630313464616337342d316335622d373162612d613065322d6439353738346163356237646e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316335622d373162612d613065322d643935373834616335623730000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015cee9339b39d20ab
-default	\\x55666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764	\\x
-limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741c62000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741c64000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff0000000000000000011b91d7fabc8777a2
-limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741c65000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff01213dec357b706ec9
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663361000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c26eb7598ad07396
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663238000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015f37862d77c70ed3
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663239000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000190d13ced794fcfa8
+default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663261000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e5efbded907cacac
+default	\\x55666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337	\\x
+limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741c48000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741c4a000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff0000000000000000013c13b3d4b1391772
+limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741c4c000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff018a414b0c4597d92a
 ,index	\\x73706572696f646963	\\x
 ,index	\\x6e686f75726c79	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1f96f73696e74657276616c	\\x01a502261655033ca1
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f96f0000000000000000000000000000000001934fe0ce22f790d5
-default	\\x66cfcecb9b9e9cc8cbd2ce9cca9dd2c8ce9d9ed29ecf9acdd29bc6cac8c7cb9e9cca9dc89b	\\x0000000000000029666c6f777e30313464616337342d316335622d373162612d613065322d64393537383461633562376400000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c5b0000014dac741c5e000000000000000000000000000000000000014dac741d34000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000017e9dca1cab9e5d4e
+periodic	\\x740000014dace1f95773696e74657276616c	\\x01eca6ddd019dffed9
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9570000000000000000000000000000000001133693e4f46412ad
+default	\\x66cfcecb9b9e9cc8cbd2ce9ccc99d2c8ce99ccd29ecccdc6d29bc6cac89bc9999dc899ccc8	\\x0000000000000029666c6f777e30313464616337342d316333662d373166332d613332392d64393537643666623766333700000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c3f0000014dac741c42000000000000000000000000000000000000014dac741cef00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001e3267af3d8e7f3da
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
-default	\\x4630313464616337342d316335622d373162612d613065322d643935373834616335623764750000000000000002	\\x000000000000000101e6011d3a248d4849
+default	\\x4630313464616337342d316333662d373166332d613332392d643935376436666237663337750000000000000002	\\x000000000000000101e6011d3a248d4849
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x53	\\x0000014dac741c76ffffffffffffffff01f4318ddd681e8968
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7506d400000000000000000000000000000000019c0a2a9f7f70aac8
-default	\\x4630313464616337342d316333372d373138642d386534312d6439353738663362363134627230	\\x98c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000c6000000d3000000000000002430313464616337342d316333372d373138642d386534312d643935373866336236313463000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316333372d373138642d386534312d643935373866336236313462a764656661756c74000000000000000fde0001d90130d907636861696e2030ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001989581323ec79428
-default	\\x4630313464616337342d316334352d373532372d393635372d6439353765613563306364337230	\\x98c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000001c6000000d3000000000000002430313464616337342d316334352d373532372d393635372d643935376561356330636434000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74000000000000000fde0001d90130d90762617463682030ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000014e27906d7666ee09
-default	\\x4630313464616337342d316334352d373532372d393635372d64393537656135633063643366	\\x98c0c000c0db0000001c56616c75654572726f723a2072656a65637465642062617463682031db0000000a6661696c5f6669727374d30000000000000000c6000000d9000000000000002430313464616337342d316334352d373532372d393635372d643935376561356330636435000000000000000764656661756c74000000000000000a6661696c5f66697273740000000000000039016d81a16692d929666c6f777e30313464616337342d316334352d373532372d393635372d643935376561356330636433a764656661756c74000000000000000fde0001d90130d90762617463682031ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001a1d9048c8a35d7fe
-default	\\x4630313464616337342d316334352d373532372d393635372d6439353765613563306364337231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316334352d373532372d393635372d6439353765613563306364336430313464616337342d316334352d373532372d393635372d643935376561356330636435	\\x
-default	\\x4630313464616337342d316335622d373162612d613065322d643935373834616335623764726c656674	\\x98c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d30000000000000001c6000000db000000000000002430313464616337342d316335622d373162612d613065322d643935373834616335623765000000000000000764656661756c7400000000000000046e6f7465000000000000003e016d81a16693d929666c6f777e30313464616337342d316335622d373162612d613065322d643935373834616335623764a764656661756c74a46c6566740000000000000012de0001d90130d90a6772617068206c656674ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000108ec79860e1c4404
-default	\\x740000014dac75079f66500000000000000029666c6f777e30313464616337342d316433652d373165372d626164332d64393537393463363731643500000000000000000000000000000000	\\x01c774acb647202ec5
-default	\\x4630313464616337342d316433652d373165372d626164332d64393537393463363731643570	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
-default	\\x4630313464616337342d316433652d373165372d626164332d6439353739346336373164357230	\\x98c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000c6000000d7000000000000002430313464616337342d316433652d373165372d626164332d643935373934633637316436000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316433652d373165372d626164332d643935373934633637316435a764656661756c740000000000000013de0001d90130d90b6669727374206368696c64ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001cafe446fe782a488
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcc9ad2c8ce9ac8d29d9e9bccd29bc6cac8c6cb9cc9c8ce9bca	\\x0000000000000029666c6f777e30313464616337342d316433652d373165372d626164332d64393537393463363731643500000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d3f00000000000000000000014dac741d540000014db19a79630000014dac741d6300000000000000000000000000000001000000000000000c00000000000000000000000000000000000000000000000001ef6283301dd1ede8
-default	\\x740000014db19a796366650000000000000029666c6f777e30313464616337342d316433652d373165372d626164332d64393537393463363731643500000000000000000000000000000000	\\x01a61a14e89b5dcc1c
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd78c000000014dac741d92000000000000000201d7d2112d929a9b02
+periodic	\\x53	\\x0000014dac741c62ffffffffffffffff010a0ea328487565fc
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7506c00000000000000000000000000000000001dbf51532834b16fc
+default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463617230	\\x98c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000001c6000000d3000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646362000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000fde0001d90130d907636861696e2030ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000111f39bf2fc806a03
+default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536667230	\\x98c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000000c6000000d3000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653730000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000fde0001d90130d90762617463682030ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001ca9c0806a5f84642
+default	\\x4630313464616337342d316333312d373062392d623236642d64393537353331666365366666	\\x98c0c000c0db0000001c56616c75654572726f723a2072656a65637465642062617463682031db0000000a6661696c5f6669727374d30000000000000000c6000000d9000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653731000000000000000764656661756c74000000000000000a6661696c5f66697273740000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000fde0001d90130d90762617463682031ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000015434620c6d68a26c
+default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536667231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666430313464616337342d316333312d373062392d623236642d643935373533316663653731	\\x
+default	\\x4630313464616337342d316333662d373166332d613332392d643935376436666237663337726c656674	\\x98c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d30000000000000000c6000000db000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663338000000000000000764656661756c7400000000000000046e6f7465000000000000003e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46c6566740000000000000012de0001d90130d90a6772617068206c656674ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001fa9bf511957802bf
+default	\\x740000014dac75075966500000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000000000000000000000	\\x0182696318cbb9531f
+default	\\x4630313464616337342d316366372d373762392d383538352d64393537386431646661323070	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
+default	\\x4630313464616337342d316366372d373762392d383538352d6439353738643164666132307230	\\x98c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000c6000000d7000000000000002430313464616337342d316366372d373762392d383538352d643935373864316466613231000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230a764656661756c740000000000000013de0001d90130d90b6669727374206368696c64ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001503b84c81c12aeea
+default	\\x66cfcecb9b9e9cc8cbd2ce9c99c8d2c8c89dc6d2c7cac7cad29bc6cac8c79bce9b999ecdcf	\\x0000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741cf900000000000000000000014dac741d0c0000014db19a79190000014dac741d1900000000000000000000000000000001000000000000000c000000000000000000000000000000000000000000000000014542a1ff00904449
+default	\\x740000014db19a791966650000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000000000000000000000	\\x01d53e47c1f8c011be
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd738000000014dac741d3e0000000000000002017c61af4ed404062a
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff000000000000000000000000000000000000000100000000000000000000000000000000000000000000000000014256fadc442e5d59
-default	\\x740000014dac7507cd66500000000000000029666c6f777e30313464616337342d316436632d373538612d623638622d64393537643533653432323100000000000000000000000000000000	\\x0121a67629b601bf4e
-default	\\x55666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231	\\x
-default	\\x4630313464616337342d316436632d373538612d623638622d64393537643533653432323170	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
-default	\\x66cfcecb9b9e9cc8cbd2ce9bc99cd2c8cac79ed29dc9c79dd29bc6cac89bcacc9acbcdcdce	\\x0000000000000029666c6f777e30313464616337342d316436632d373538612d623638622d64393537643533653432323100000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d6d0000000000000000000000000000000000000000000000000000014dac741d8400000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001be42c5806178e3ad
-default	\\x4630313464616337342d316436632d373538612d623638622d6439353764353365343232317230	\\x98c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000c6000000da000000000000002430313464616337342d316436632d373538612d623638622d643935376435336534323232000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316436632d373538612d623638622d643935376435336534323231a764656661756c740000000000000016de0001d90130d90e66696e6973686564206368696c64ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001d3cf4be363520f37
-limited	\\x740000014dad4fd78c6c6170693a31	\\x010787ca9ba55dc2c2
+default	\\x740000014dac75078266500000000000000029666c6f777e30313464616337342d316432312d373239362d383739632d64393537386634376365336100000000000000000000000000000000	\\x01441654ab78f4b074
+default	\\x55666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361	\\x
+default	\\x4630313464616337342d316432312d373239362d383739632d64393537386634376365336170	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcdced2c8cdc6c9d2c7c8c69cd29bc6cac8c799cbc89c9acc9e	\\x0000000000000029666c6f777e30313464616337342d316432312d373239362d383739632d64393537386634376365336100000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d220000000000000000000000000000000000000000000000000000014dac741d2f00000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001308e9276e4031a10
+default	\\x4630313464616337342d316432312d373239362d383739632d6439353738663437636533617230	\\x98c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000c6000000da000000000000002430313464616337342d316432312d373239362d383739632d643935373866343763653362000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c740000000000000016de0001d90130d90e66696e6973686564206368696c64ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000179bb1d4b3106ed0f
+limited	\\x740000014dad4fd7386c6170693a31	\\x01bf2203feb3c473d6
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d538000000000000000000000000000000000010000000000000000000000000000000000000000000000000001dbedc76c4ab25ac1
 \.
 
@@ -4226,36 +4353,36 @@ COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_pause (queue, until, attribution) FROM stdin;
-paused	0	\\x0000014dac741e25000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
+paused	0	\\x0000014dac741dd2000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400153	10	8	19	later
-1433117400160	12	12	19	later
-1433117400349	17	2	19	later
-1433117400435	22	14	19	later
-1433117400584	24	225	19	php
-1433117400586	25	225	19	python
-1433117400591	26	6	19	default
-1433117400594	27	7	1	default
-1433117400595	28	10	19	default
-1433117400596	30	8	19	default
-1433117400596	31	7	19	default
-1433117400605	33	45	19	default
-1433117400610	34	7	19	paused
-1433117400614	35	218	19	python
-1433117400615	36	218	19	php
-1433117400616	37	64	19	python
-1433117400661	38	33	19	python
+1433117400125	10	8	19	later
+1433117400134	12	12	19	later
+1433117400284	17	2	19	later
+1433117400360	22	14	19	later
+1433117400494	24	225	19	php
+1433117400496	25	225	19	python
+1433117400502	26	6	19	default
+1433117400506	27	7	1	default
+1433117400506	28	10	19	default
+1433117400507	30	8	19	default
+1433117400508	31	7	19	default
+1433117400520	33	45	19	default
+1433117400525	34	7	19	paused
+1433117400532	35	218	19	python
+1433117400533	36	218	19	php
+1433117400534	37	64	19	python
+1433117400570	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	469740617066848180	3	limited
-43	4443213422055266234	4	crashed
-44	3694565409084116455	5	crashed
+40	1075577618987358108	3	limited
+43	119929593903546448	4	crashed
+44	3340250986610790332	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -4270,9 +4397,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:15808:ccf0e42bd831	1433117403712	3000	1433117400673	f	{40}	{469740617066848180}	\N	\N	\N	\N	\N	\N	\N	\N
-4	example:15808:ccf0e42bd832	1433117403714	3000	1433117400713	f	{43}	{4443213422055266234}	\N	\N	\N	\N	\N	\N	\N	\N
-5	example:15808:ccf0e42bd833	1433117403716	3000	1433117400715	f	{44}	{3694565409084116455}	\N	\N	\N	\N	\N	\N	\N	\N
+3	example:4021:40b3d687a5cb	1433117403618	3000	1433117400581	f	{40}	{1075577618987358108}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:4021:40b3d687a5cc	1433117403620	3000	1433117400619	f	{43}	{119929593903546448}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:4021:40b3d687a5cd	1433117403621	3000	1433117400620	f	{44}	{3340250986610790332}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
@@ -4483,6 +4610,8 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[]
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_key_has_owner(queue_name text, key bytea) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea, expected_value bytea, no_wait boolean, move_seqs bigint[], move_old_lanes bytea[], move_old_times bigint[], move_old_flags bigint[], move_lanes bytea[], move_times bigint[], move_flags bigint[], move_first bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) FROM PUBLIC;
@@ -4498,6 +4627,8 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_list_workers() FROM PUBLIC;
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_coordinator(queue_name text, OUT state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_reservation(worker_id text, job_seq bigint, job_nonce bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_unreserved_jobs(ids text[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) FROM PUBLIC;
 
@@ -4599,7 +4730,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint, only_if_unset boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_control(action bigint, queue_name text, ttl bigint, new_attribution bytea) FROM PUBLIC;
 
