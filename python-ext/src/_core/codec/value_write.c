@@ -203,7 +203,7 @@ static bool write_key(encoder *enc, PyObject *key, const value_path *path)
     }
     if (is_enum(enc, key)) {
         PyObject *inner = PyObject_GetAttrString(key, "value");
-        const bool ok = inner && !is_enum(enc, inner) && write_key(enc, inner, path);
+        const bool ok = inner && write_key(enc, inner, path);
         Py_XDECREF(inner);
         return ok;
     }
