@@ -369,7 +369,9 @@ class Channel(virtual.Channel):
         if job is None:
             return None
         message = Message(job, self.app.tasks.get(job.name), channel=self)
-        if not no_ack:
+        if no_ack:  # the consumer will not acknowledge it
+            job.done()
+        else:
             self.qos.append(message, job)
         return message
 
