@@ -87,6 +87,9 @@ static bool fetch_queue_names(watch_view *view)
     char **names;
     size_t count;
 
+    /* A new queue could move the selection away from the one that the prompt names. */
+    if (view->confirming)
+        return true;
     if (jobq_queue_names(view->cli->queue, &names, &count) < 0)
         return false;
     jobq_names_free(view->names, view->count);
