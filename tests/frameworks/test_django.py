@@ -655,6 +655,11 @@ def test_tests_share_no_jobs_with_each_other_or_the_real_database(project, optio
     project.run("assert backend.queue.queues() == [] and notes() == []")
 
 
+@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+def test_tests_share_no_jobs_in_mariadb(project):
+    assert "Ran 5 tests" in project.manage("test", "shop", "--noinput", "--exclude-tag=memory")
+
+
 @on_sqlite
 def test_tests_share_no_jobs_in_a_sqlite_file(project):
     project.database["TEST"] = {"NAME": "test.db"}

@@ -37,6 +37,11 @@ _POSTGRESQL_TABLES = (
     "SELECT format('jobqueue.%I', tablename) FROM pg_tables "
     "WHERE schemaname = 'jobqueue' AND starts_with(tablename, 'jobqueue_')"
 )
+_MYSQL_PRIMARY_KEYS = (
+    "SELECT table_name, GROUP_CONCAT(column_name) FROM information_schema.statistics "
+    "WHERE table_schema = DATABASE() AND table_name REGEXP '^jobqueue_' AND index_name = 'PRIMARY' "
+    "GROUP BY table_name"
+)
 
 
 @contextmanager
@@ -181,7 +186,20 @@ def _delete_rows(connection: Any) -> None:
         return  # TestCase holds the write lock, and rolls everything back
     # TestCase would roll back a deletion on its own connection.
     with closing(connection.copy()) as own, own.cursor() as cursor:
-        cursor.execute(_SQLITE_TABLES if own.vendor == "sqlite" else _POSTGRESQL_TABLES)
-        for (table,) in cursor.fetchall():
-            cursor.execute(f"DELETE FROM {table}")
+        if own.vendor == "mysql":
+            _delete_committed_rows(cursor)
+        else:
+            cursor.execute(_SQLITE_TABLES if own.vendor == "sqlite" else _POSTGRESQL_TABLES)
+            for (table,) in cursor.fetchall():
+                cursor.execute(f"DELETE FROM {table}")
         own.commit()
+
+
+def _delete_committed_rows(cursor: Any) -> None:
+    """Deletes by primary key, because MySQL would wait for the rows that TestCase has inserted."""
+    cursor.execute(_MYSQL_PRIMARY_KEYS)
+    for table, key in cursor.fetchall():
+        columns = [f"`{column}`" for column in key.split(",")]
+        cursor.execute(f"SELECT {', '.join(columns)} FROM {table}")
+        condition = " AND ".join(f"{column} = %s" for column in columns)
+        cursor.executemany(f"DELETE FROM {table} WHERE {condition}", cursor.fetchall())
