@@ -11,10 +11,10 @@ use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
 /**
- * Builds and reads the payload that the store has for a Laravel job:
+ * Builds and reads the payload that jobqueue stores for a Laravel job. It is a map with two keys:
  *
- *     $arguments    the named arguments, which operators see and select by
- *     envelope      Laravel's own payload, a JSON string
+ *     '$arguments'    the job's arguments by name, such as {"userId": 42}, which operators see and filter by
+ *     'envelope'      Laravel's own payload, a JSON string
  *
  * An envelope with confidential data is marked as sensitive, so that the dashboard and the command line do not show it.
  * An encrypted job is "hidden" as a whole: it has no arguments either.
@@ -24,12 +24,12 @@ use JobQueue\JobInfo;
 final class Payload
 {
     /**
-     * A field of the envelope with two uses. For a hidden job, it is false. For any other job, it is added when the job
-     * fails and holds the named arguments, so that a retry from failed_jobs can restore them.
+     * The field of a decoded envelope that has the job's named arguments, or false if they are hidden. Queue::message()
+     * fills it in before it calls build(). It is also saved in failed_jobs, so that a retry keeps the arguments.
      */
     public const ARGUMENTS_FIELD = 'jobqueueArguments';
 
-    /** @var array<string, bool> the results of isConfidentialClass() */
+    /** @var array<string, bool> by class name; filled by inspectAndCacheClass() */
     private static array $confidentialClasses = [];
 
     /**
@@ -39,19 +39,22 @@ final class Payload
     public static function build(string $envelope, mixed $fields): array
     {
         $isHidden = self::isHidden($fields);
+        // A job is either an object, or has the form Queue::push('Class@method', $data).
+        $isObjectJob = isset($fields['data']['commandName']);
         $arguments = match (true) {
             $isHidden => [],
-            isset($fields['data']['commandName']) => $fields[self::ARGUMENTS_FIELD] ?? [],
-            // The remaining cases are jobs of the form Queue::push('Class@method', $data).
+            $isObjectJob => $fields[self::ARGUMENTS_FIELD] ?? [],
             ($fields['data'] ?? '') === '' => [],
             default => Arguments::of((array) $fields['data']),
         };
         $message = ['payload' => ['$arguments' => (object) $arguments, 'envelope' => $envelope]];
-        if (
+
+        $hiddenContext = $fields['illuminate:log:context']['hidden'] ?? [];
+        $isConfidential =
             $isHidden ||
-            (!empty($fields['illuminate:log:context']['hidden']) && self::hasConfidentialContext($fields)) ||
-            (isset($fields['data']['commandName']) && self::hasConfidentialObject($fields['data']['command']))
-        ) {
+            ($hiddenContext && self::hasConfidentialContext($hiddenContext)) ||
+            ($isObjectJob && self::hasConfidentialObject($fields['data']['command']));
+        if ($isConfidential) {
             $message['sensitive'] = ['envelope'];
         }
 
@@ -71,17 +74,8 @@ final class Payload
         if (!is_string($envelope)) {
             return null;
         }
-        // Laravel identifies a job's row in failed_jobs and its count of exceptions by the UUID, so a job that repeats
-        // an earlier one needs its own.
-        $fields = self::isRerun($job) ? json_decode($envelope) : null;
-        if (is_object($fields)) {
-            $fields->uuid = $job->id;
-            unset($fields->{Job::DEAD_ID_FIELD});
 
-            return json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION);
-        }
-
-        return $envelope;
+        return self::isRerun($job) ? self::withOwnIdentity($envelope, $job->id) : $envelope;
     }
 
     /** Whether the job is a copy of an earlier one that an operator has asked to run again. */
@@ -91,12 +85,28 @@ final class Payload
     }
 
     /**
+     * Removes the original job's ids from the envelope of a rerun. Laravel finds a job's row in failed_jobs and its
+     * count of exceptions by the UUID, so the two jobs would otherwise share them.
+     */
+    private static function withOwnIdentity(string $envelope, string $id): string
+    {
+        $fields = json_decode($envelope);
+        if (!is_object($fields)) {
+            return $envelope;
+        }
+        $fields->uuid = $id;
+        unset($fields->{Job::DEAD_ID_FIELD});
+
+        return json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION);
+    }
+
+    /**
      * Whether the application has used Context::addHidden(). Laravel's own entries, such as the key of a unique lock,
      * are not secrets.
      */
-    private static function hasConfidentialContext(array $fields): bool
+    private static function hasConfidentialContext(array $hiddenContext): bool
     {
-        return (bool) preg_grep('/^(?!laravel_)/', array_keys($fields['illuminate:log:context']['hidden']));
+        return (bool) preg_grep('/^(?!laravel_)/', array_keys($hiddenContext));
     }
 
     /**
@@ -105,13 +115,15 @@ final class Payload
      */
     private static function hasConfidentialObject(string $command): bool
     {
+        // Finds the class names in text such as O:8:"App\Mail":1:{...}.
         preg_match_all('/O:\d+:"\K[^"]+/', $command, $matches);
         foreach ($matches[0] as $class) {
-            if (self::$confidentialClasses[$class] ?? self::isConfidentialClass($class)) {
+            if (self::$confidentialClasses[$class] ?? self::inspectAndCacheClass($class)) {
                 return true;
             }
         }
 
+        // A single object, such as a queued listener, can also ask for encryption with this property.
         return str_contains($command, 'shouldBeEncrypted";b:1;');
     }
 
@@ -119,7 +131,7 @@ final class Payload
      * Whether the class asks for encryption, or its constructor has a #[\SensitiveParameter]. $class may be no class at
      * all, if it was found in a string that only looks serialized.
      */
-    private static function isConfidentialClass(string $class): bool
+    private static function inspectAndCacheClass(string $class): bool
     {
         if (!rescue(static fn() => class_exists($class), report: false)) {
             return false;

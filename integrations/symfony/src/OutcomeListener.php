@@ -28,8 +28,7 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  * - `retrying`: send() returns the job to its queue instead of creating a new one.
  * - `failure`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
  *
- * A stamp is `settled` once the job's outcome is stored. A step is a part of a handler whose result is stored with the
- * job (see Steps).
+ * A stamp is `settled` once the outcome is decided, so that the Transport has nothing left to do.
  *
  * @internal
  */
@@ -66,6 +65,7 @@ final class OutcomeListener implements EventSubscriberInterface
                 $this->retries->retry($stamp->transport, $stamp->id);
             }
             $event->shouldHandle(false);
+            // Keep the command from offering this job again, and from deleting it.
             $this->transports->view($event->getReceiverName())?->visit($stamp);
         } elseif ($stamp && !$event->shouldHandle()) {
             $stamp->transport->release($stamp, $stamp->transport->redeliverTimeout);
@@ -88,30 +88,13 @@ final class OutcomeListener implements EventSubscriberInterface
         if (!$stamp || $stamp->settled) {
             return;
         }
-        $stamp->error = $stamp->retrying = $event->getThrowable();
-        // A finished step resets the job's count of failures, so Messenger's retry count must start again too.
-        if ($stamp->stepHandler !== null && $stamp->job?->failures === 0) {
-            $event->addStamps(new RedeliveryStamp(0)); // Storing a step has renewed the retries.
-        }
-        try {
-            // The job's progress note lists the handlers that the next attempt skips (see Transport::receive()). It is
-            // also needed if the job becomes dead and is retried later.
-            $note = Transport::noteOf($event->getEnvelope());
-            // `fence` counts deliveries. A note from an earlier one must be replaced, even by an empty note.
-            $wasDeliveredBefore = $stamp->job?->fence > 1;
-            if ($note !== '' || $wasDeliveredBefore) {
-                $stamp->job?->progress(0, $note);
-            }
-        } catch (LeaseLost) {
-            // Another worker has the job now. The transport logs that when it rejects the message.
-        } catch (QueueException $e) {
-            $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', [
-                'id' => $stamp->id,
-                'error' => $e->getMessage(),
-            ]);
-        }
+        $stamp->error = $event->getThrowable();
+        $stamp->retrying = $stamp->error; // until afterRetry()
+        $this->resetRetryCountAfterStep($event, $stamp);
+        $this->saveSucceededHandlers($event, $stamp);
     }
 
+    /** Messenger's retry listener has run, so any further send() of this envelope is a new message. */
     public function afterRetry(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
@@ -128,14 +111,17 @@ final class OutcomeListener implements EventSubscriberInterface
             return;
         }
         if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
+            // No failure transport takes a copy, so the dead job is the only record.
             $stamp->failure = $event->getThrowable();
         } elseif ($stamp->endsCancelled || $stamp->transport->isCancelled($stamp->id)) {
+            // A cancelled message must not run again from the failure transport, so it only becomes a dead job.
             $stamp->failure = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
         } else {
             $this->makeCopyErasable($event, $stamp);
-            // The copy lacks the job's steps, for example. The job then stays too, and the copy refers to it.
+            // The copy normally replaces the job. But it cannot hold saved steps or the link to a parent job, so a job
+            // that has those stays too, and the copy refers to it.
             if ($stamp->transport->mustKeep($stamp)) {
                 $stamp->failure = $event->getThrowable();
                 $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
@@ -144,12 +130,47 @@ final class OutcomeListener implements EventSubscriberInterface
     }
 
     /**
-     * Lets `jobqueue forget` find the copy in the failure transport (see FailedMessageEraser). An error is only logged,
-     * because the copy must be sent even if the store is down.
+     * A handler can save its progress in steps (see Steps). Each finished step gives the job all of its tries again by
+     * setting its failures to 0. Messenger has its own count, which must then start again too.
+     */
+    private function resetRetryCountAfterStep(WorkerMessageFailedEvent $event, JobStamp $stamp): void
+    {
+        $usesSteps = $stamp->stepHandler !== null;
+        if ($usesSteps && $stamp->job?->failures === 0) {
+            $event->addStamps(new RedeliveryStamp(0));
+        }
+    }
+
+    /**
+     * If a message has two handlers and only one fails, a retry must skip the other. The handlers that have succeeded
+     * are saved as the text of the job's progress, where Transport::receive() finds them.
+     */
+    private function saveSucceededHandlers(WorkerMessageFailedEvent $event, JobStamp $stamp): void
+    {
+        try {
+            $succeeded = Transport::noteOf($event->getEnvelope());
+            // `fence` counts deliveries. An earlier delivery may have saved a list, which even an empty one replaces.
+            $wasDeliveredBefore = $stamp->job?->fence > 1;
+            if ($succeeded !== '' || $wasDeliveredBefore) {
+                $stamp->job?->progress(0, $succeeded);
+            }
+        } catch (LeaseLost) {
+            // Another worker has the job now. The transport logs that when it rejects the message.
+        } catch (QueueException $e) {
+            $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', [
+                'id' => $stamp->id,
+                'error' => $e->getMessage(),
+            ]);
+        }
+    }
+
+    /**
+     * Lets `jobqueue forget`, which erases a person's data, find the copy in the failure transport. An error is only
+     * logged, because the copy must be sent even if the store is down.
      */
     private function makeCopyErasable(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
-        // A job that another job has started inherits tags, which its envelope lacks. The copy needs them to be found.
+        // A child job, which has a flowId, inherits tags such as "user:42" from its parent. Its envelope lacks them.
         if ($stamp->job?->flowId !== null) {
             $event->addStamps(new JobOptions(tags: $stamp->job->tags));
         }

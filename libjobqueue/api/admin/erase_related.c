@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which jobs an erasure (the deletion of one person's data, erase.c) must keep or report
- * because they also concern other people. Frameworks relate jobs in three ways:
+ * An erasure (erase.c) deletes the jobs of one person, such as those with user_id=42. This file
+ * handles the jobs that Laravel or Celery has tied to other people's jobs. There are three cases:
  *
- * - An "embedded" job is stored in the payload of another, its "holder", as the rest of a Laravel
- *   chain is. Only the framework's adapter (the "eraser") can list them. An unfinished holder stays
- *   if only some of these jobs match.
- * - The members of a Celery chord pass their results to one job, the chord's body. A matching
- *   member stays while other people's jobs still need the chord.
- * - A job's "origin" is the job that it derives from. If only the origin matches, the job may or
- *   may not be the person's, so it is reported as undecided.
+ * 1. Embedded jobs. In the Laravel chain [Mail(42), Mail(43)], the first job (the "holder") has the
+ *    second in its payload. Deleting the holder would lose user 43's mail, so the holder is kept
+ *    until it is done. Only the framework's adapter (the "eraser") can read such a payload.
+ * 2. Chords. The members of a Celery chord pass their results to one job, the chord's body. User
+ *    42's member is kept while other people's jobs still need the chord.
+ * 3. Origins. A job that mentions user 42 has pushed a job that names nobody, and is that job's
+ *    "origin". The pushed job could be anyone's, so the operator has to decide.
  *
- * Adapters record these relations in a job's "context", a map of strings that is stored with it. A
- * job is "selected" if it would be erased, which is usually because it matches the operator's
- * filter. The decisions go into sets of ids: `kept` for jobs that must stay, `derived` for further
- * jobs to erase, and `undecided`.
+ * Nothing is deleted here. The input is erasure->matched, the ids of the jobs that the operator's
+ * filter has selected. The output is further sets of ids in `erasure`:
+ *
+ *     kept[reason]       jobs that must stay
+ *     derived            more jobs to erase
+ *     undecided          the jobs of case 3
+ *     failed_with_match  jobs whose records in the framework may quote an erased job's error
  */
 #include "api/admin/erase_related.h"
 
@@ -85,11 +88,11 @@ struct jobq_embedded_jobs {
     jobq__erasure *erasure;
     const jobq_info *holder;
     jobq__selection selection;
-    jobq__buf origin; /* which they inherit from the holder */
-    /* The holder is dead and selected. The framework may have copied its error to its records of
-     * these jobs, so those records are erased too (`failed_with_match`). */
-    bool share_error;
-    bool has_match, has_other; /* whether any embedded job matches, and whether any does not */
+    jobq__buf origin; /* the holder's id and hashed arguments, which the embedded jobs inherit */
+    /* The holder is dead and will be erased. When a task fails, Celery also stores its error as the
+     * result of the rest of its chain and of its chord, so those results must be erased too. */
+    bool erases_error_copies;
+    bool has_match, has_mismatch; /* among the embedded jobs compared so far */
     int error;
 };
 
@@ -106,28 +109,31 @@ static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *mes
                                     jobs->origin.p, jobs->origin.n);
 }
 
-/* Builds the job that `message` would become, compares it with the filter, and sets `has_match` or
- * `has_other`. Returns 0 or an error code. */
-static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *message)
+/* Builds the push request that the embedded job would become when its turn comes. */
+static int prepare_embedded_job(const jobq_embedded_jobs *jobs, jobq_message *message,
+                                jobq_push *push_out)
 {
-    jobq_push push = {0};
-    jobq_info *job;
     int rc = inherit_from_holder(jobs, message);
 
-    rc = rc < 0 ? rc
-                : jobq__message_prepare(message, jobs->holder->record->queue.p, INT32_MAX, &push);
+    if (rc >= 0)
+        rc = jobq__message_prepare(message, jobs->holder->record->queue.p,
+                                   /* max_payload */ INT32_MAX, push_out);
     message->inherited = (jobq__inherited_tags){0};
-    if (rc == 0 && jobs->share_error && jobq__conf_is_set(message->options, id))
-        rc = jobq__id_set_add(&jobs->erasure->failed_with_match, push.id);
-    if (rc < 0)
-        return rc;
+    return rc;
+}
 
-    job = jobq__info_from_push(&push, JOBQ_DELAYED);
+/* Compares an embedded job with the filter, and sets `has_match` or `has_mismatch`. Returns 0 or an
+ * error code. */
+static int compare_embedded_job(jobq_embedded_jobs *jobs, const jobq_push *push)
+{
+    jobq_info *job = jobq__info_from_push(push, JOBQ_DELAYED);
+    int rc;
+
     if (!job)
         return jobq__error_nomem();
     rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
     jobs->has_match |= rc > 0;
-    jobs->has_other |= rc == 0;
+    jobs->has_mismatch |= rc == 0;
     if (rc > 0)
         rc = jobq__erasure_note_arguments(jobs->erasure, job);
     jobq_info_free(job);
@@ -136,8 +142,16 @@ static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *message)
 
 void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
 {
-    if (jobs->error == 0)
-        jobs->error = compare_embedded_job(jobs, message);
+    jobq_push push = {0};
+    int rc;
+
+    if (jobs->error != 0)
+        return;
+    rc = prepare_embedded_job(jobs, message, &push);
+    /* The framework can have a record of the job only if it has already given the job an id. */
+    if (rc == 0 && jobs->erases_error_copies && jobq__conf_is_set(message->options, id))
+        rc = jobq__id_set_add(&jobs->erasure->failed_with_match, push.id);
+    jobs->error = rc < 0 ? rc : compare_embedded_job(jobs, &push);
 }
 
 static int keep_job(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
@@ -145,52 +159,65 @@ static int keep_job(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason rea
     return jobq__id_set_add(&erasure->kept[reason], id);
 }
 
-/* Decides whether a holder stays, after its embedded jobs have been compared with the filter. */
+/* Decides whether a holder stays, after its embedded jobs have been compared with the filter.
+ * `is_selected` says whether the holder itself is due to be erased. The examples erase user 42. */
 static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs,
                                bool is_selected)
 {
     const jobq_record *holder = jobs->holder->record;
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
-    const bool would_lose_others = jobs->has_other && holder->state != JOBQ_DONE;
+    const bool would_lose_others = jobs->has_mismatch && holder->state != JOBQ_DONE;
 
     if (jobs->has_match) {
-        /* A "container" is a holder that does nothing but run or push its embedded jobs, so it is
+        /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is
          * erased with them. */
         if (is_container && !would_lose_others)
             return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
-        /* Keep a holder that is someone else's. A text search can have selected it all the same,
-         * because its payload contains the text of the embedded job. */
+        /* [Mail(43), Mail(42)]: the holder is someone else's. A text search for "42" selects it all
+         * the same, because its payload contains the embedded job. */
         if (!is_selected ||
             (erasure->selection.filter.search && names_someone_else(erasure, jobs->holder)))
             return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
     }
+    /* [Mail(42), Mail(43)]: deleting the holder would lose someone else's job. */
     if (is_selected && would_lose_others)
         return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
     return 0;
 }
 
-/* Has the eraser list the job's embedded jobs, and decides whether the job stays. */
+/* Returns the operator's filter without the conditions that do not apply to embedded jobs. */
+static jobq__selection selection_for_embedded(const jobq__erasure *erasure, bool is_holder_selected)
+{
+    jobq__selection selection = erasure->selection;
+
+    selection.until_ms = 0; /* they have no push time to compare */
+    /* Any job of the same person may be erased with its holder, whatever its name. */
+    if (is_holder_selected)
+        selection.filter.name = NULL;
+    return selection;
+}
+
+/* Asks the eraser for the job's embedded jobs, and decides whether the job stays. */
 static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_eraser *eraser = &erasure->run->queue->eraser;
     const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
-    jobq_embedded_jobs jobs = {.erasure = erasure, .holder = job, .selection = erasure->selection};
+    jobq_embedded_jobs jobs = {.erasure = erasure,
+                               .holder = job,
+                               .selection = selection_for_embedded(erasure, is_selected)};
     char problem[JOBQ_SKIP_REASON_SIZE] = "";
 
-    jobs.share_error = is_selected && job->record->state == JOBQ_DEAD;
-    if (jobs.share_error && chord.p)
+    jobs.erases_error_copies = is_selected && job->record->state == JOBQ_DEAD;
+    if (jobs.erases_error_copies && chord.p)
         jobs.error = jobq__id_set_add(&erasure->failed_with_match, chord);
-    /* Embedded jobs have no push time to compare. If the holder is selected, the only question is
-     * whether they are the same person's, so their names do not matter either. */
-    jobs.selection.until_ms = 0;
-    if (is_selected)
-        jobs.selection.filter.name = NULL;
+
     jobq__origin_write(&jobs.origin, job->record->id, &job->header, job->record->body);
     if (jobs.origin.failed)
         jobs.error = jobq__error_nomem();
     else
         eraser->list_embedded(eraser->user_data, job, &jobs, problem);
     jobq__buf_free(&jobs.origin);
+
     if (*problem) {
         memcpy(erasure->eraser_problem, problem, sizeof(problem));
         return keep_job(erasure, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
@@ -198,13 +225,14 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
     return jobs.error < 0 ? jobs.error : decide_about_holder(erasure, &jobs, is_selected);
 }
 
+/* Decides whether the job must stay because of jobs that are embedded in it. */
 int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_record *record = job->record;
     const char *queue = erasure->selection.filter.queue;
     const bool has_payload = record->body.n > 0;
 
-    /* Adapters set this entry on the jobs that their eraser has to examine. */
+    /* An adapter marks the jobs that its eraser has to examine, in their metadata (context). */
     if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
     if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
@@ -278,35 +306,55 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
     return rc;
 }
 
-/* Keeps the selected members of the chords that are still in use. Any other chord with an erased
- * member is erased too, and so is its body, which has received that member's result. */
-static int examine_chords(jobq__erasure *erasure, related_job *first)
+/* Keeps each member that was to be erased if its chord is still in use. Otherwise the whole chord
+ * can go, and is added to `chords_to_erase`. */
+static int decide_about_members(jobq__erasure *erasure, const related_job *first,
+                                jobq__id_set *chords_to_erase)
 {
-    jobq__id_set in_use = {0}, erased = {0};
-    int rc;
+    jobq__id_set in_use = {0};
+    int rc = find_chords_in_use(first, &in_use);
 
-    /* Do all lookups before adding ids, because a lookup after an addition sorts the set again. */
-    for (related_job *job = first; job; job = job->next)
-        job->is_erased = jobq__erasure_has_job(erasure, job->id);
-    rc = find_chords_in_use(first, &in_use);
-    for (const related_job *job = first; job && rc == 0; job = job->next)
-        if (job->is_erased && job->chord.n > 0)
-            rc = jobq__id_set_has(&in_use, job->chord)
-                     ? keep_job(erasure, job->id, JOBQ__KEPT_SHARES_CHORD)
-                     : jobq__id_set_add(&erased, job->chord);
-    for (const related_job *job = first; job && rc == 0; job = job->next)
-        if (jobq__id_set_has(&erased, job->origin))
-            rc = jobq__id_set_add(&erasure->derived, job->id);
-    for (size_t i = 0; i < erased.count && rc == 0; i++)
-        rc = jobq__id_set_add(&erasure->derived, erased.ids[i]);
-    jobq__id_set_free(&erased);
+    for (const related_job *job = first; job && rc == 0; job = job->next) {
+        if (!job->is_erased || job->chord.n == 0)
+            continue;
+        if (jobq__id_set_has(&in_use, job->chord))
+            rc = keep_job(erasure, job->id, JOBQ__KEPT_SHARES_CHORD);
+        else
+            rc = jobq__id_set_add(chords_to_erase, job->chord);
+    }
     jobq__id_set_free(&in_use);
     return rc;
 }
 
-/* Finds the jobs that do not match although their origin does, and that name no other person. The
- * origin may only mention the person, for example in a list, and have pushed anyone's jobs. A
- * filter by tag leaves no such doubt: a job inherits user:42 unless it has another "user:" tag. */
+/* Adds the chords to the erasure, with their bodies, which have received the members' results. */
+static int add_chords_and_bodies(jobq__erasure *erasure, const related_job *first,
+                                 jobq__id_set *chords)
+{
+    int rc = 0;
+
+    for (const related_job *job = first; job && rc == 0; job = job->next)
+        if (jobq__id_set_has(chords, job->origin))
+            rc = jobq__id_set_add(&erasure->derived, job->id);
+    for (size_t i = 0; i < chords->count && rc == 0; i++)
+        rc = jobq__id_set_add(&erasure->derived, chords->ids[i]);
+    return rc;
+}
+
+static int examine_chords(jobq__erasure *erasure, const related_job *first)
+{
+    jobq__id_set chords_to_erase = {0};
+    int rc = decide_about_members(erasure, first, &chords_to_erase);
+
+    if (rc == 0)
+        rc = add_chords_and_bodies(erasure, first, &chords_to_erase);
+    jobq__id_set_free(&chords_to_erase);
+    return rc;
+}
+
+/* Finds the jobs that do not match although their origin does, and that name no other person. For
+ * example, a job that mentions the users 42 and 43 has pushed Render(file=7), which could be for
+ * either. A filter by tag leaves no such doubt, because a job inherits user:42 unless it has
+ * another "user:" tag. */
 static int find_undecided(jobq__erasure *erasure, const related_job *first)
 {
     const jobq_filter *filter = &erasure->selection.filter;
@@ -330,16 +378,22 @@ static int scan(related_list *list, jobq__selection selection)
                              examine_and_collect_job, list);
 }
 
-/* Examines the stored jobs first, and then the summaries, which are the entries in the history of
- * done jobs. A single scan would return a job that has both only as its summary, without the
- * payload. */
+/* Examines every job in the store. A done job can exist in full, as a summary in the history, or as
+ * both. A single scan would return only the summary, which has no payload, so the full jobs get
+ * a scan of their own. */
 int jobq__erasure_examine_all(jobq__erasure *erasure)
 {
     related_list list = {.erasure = erasure};
     int rc = scan(&list, (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
 
     rc = rc < 0 ? rc : scan(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
-    rc = rc < 0 ? rc : examine_chords(erasure, list.first);
+    if (rc < 0)
+        return rc;
+
+    /* Do all lookups before adding ids, because a lookup after an addition sorts the set again. */
+    for (related_job *job = list.first; job; job = job->next)
+        job->is_erased = jobq__erasure_has_job(erasure, job->id);
+    rc = examine_chords(erasure, list.first);
     return rc < 0 ? rc : find_undecided(erasure, list.first);
 }
 
@@ -363,6 +417,7 @@ static void report_skipped(jobq__action_run *run, jobq__id_set *jobs, const char
     jobq__buf_free(&ids);
 }
 
+/* Tells the operator which jobs remain and why. The first two sets come from erase_undos.c. */
 void jobq__erasure_report_related(jobq__erasure *erasure)
 {
     report_skipped(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);

@@ -134,6 +134,7 @@ bool jobq__filter_selects_retries(const jobq_filter *f)
     return f->state && strcmp(f->state, "retrying") == 0;
 }
 
+/* Whether the filter has a condition that the store cannot apply, so each job must be read. */
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
@@ -248,6 +249,15 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
+/* A handler can divide its work into steps that have their own retries. When a step fails, the job
+ * gets the error and is suspended for the backoff, but the job's count of failures stays 0. A job
+ * that its handler has released is left out, because the release may be what delays it. */
+static bool waits_for_step_retry(const jobq_record *job)
+{
+    return job->state == JOBQ_DELAYED && job->error.p && job->counters.suspensions > 0 &&
+           job->counters.releases == 0;
+}
+
 /* Whether a waiting job waits because an attempt has failed. Stores count such jobs by the same
  * condition (jobq_counts.retrying). */
 static bool is_retrying(const jobq_record *job)
@@ -258,11 +268,7 @@ static bool is_retrying(const jobq_record *job)
         return false;
     if (counters->failures > 0 || counters->crashes > 0)
         return true;
-    /* When a step (a part of a handler with its own retries) fails, the job is suspended for the
-     * backoff, and no failure is counted. Nothing else delays a suspended job that awaits nothing,
-     * unless its handler has released it. */
-    return job->state == JOBQ_DELAYED && job->error.p && counters->suspensions > 0 &&
-           counters->releases == 0;
+    return waits_for_step_retry(job);
 }
 
 bool jobq_info_is_retrying(const jobq_info *job)
@@ -270,51 +276,64 @@ bool jobq_info_is_retrying(const jobq_info *job)
     return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
 }
 
-/* Returns the push time to compare with the cutoff. With `includes_late_members`, two kinds of job
- * that were enqueued after the cutoff count as older, because they continue earlier work:
- *
- * - With `follows_origins`, a job that derives from another (its "origin") gets the cutoff itself.
- * - One of the initial jobs of a flow (a chain, batch or graph) gets the flow's creation time.
- *   Callbacks and jobs that were added later, which have higher indexes, do not. */
+/* If the job has been part of a flow (a chain, batch or graph) from the start, returns when the
+ * flow was created. For all other jobs, including callbacks, returns when they were enqueued. */
+static int64_t submission_time(const jobq_info *job)
+{
+    jobq_slice flow = {0};
+    int64_t index;
+    bool is_initial_member;
+
+    flow.p = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &flow.n);
+    index = jobq__member_index(flow, job->record->id);
+    is_initial_member = index >= 0 && index < JOBQ__FIRST_ADDED_INDEX;
+    return is_initial_member ? jobq__flow_id_time_ms(flow) : job->record->enqueued_at_ms;
+}
+
+/* Returns the push time to compare with the cutoff. Suppose that a deletion starts at 12:00, and an
+ * older chain enqueues its next job at 12:01. With `includes_late_members`, that job is backdated,
+ * so that it does not escape the deletion. */
 static int64_t effective_push_time(const jobq__selection *s, const jobq_info *job)
 {
     const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
-    jobq_slice flow = {0};
-    int64_t index;
 
     if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
         return enqueued_at_ms;
+    /* A framework's own chain has no creation time. Its jobs only name their "origin", the job that
+     * they derive from, and count as pushed at the cutoff. */
     if (s->follows_origins && jobq__info_context(job, JOBQ__CONTEXT_ORIGIN).p)
         return s->until_ms;
-    flow.p = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &flow.n);
-    index = jobq__member_index(flow, job->record->id);
-    return index >= 0 && index < JOBQ__FIRST_ADDED_INDEX ? jobq__flow_id_time_ms(flow)
-                                                         : enqueued_at_ms;
+    return submission_time(job);
 }
 
-/* Tests the cutoff, `older_than` and `newer_than`. The age of a dead job counts from its death. The
- * cutoff applies to the death only if just dead jobs are selected, because a job could otherwise
- * escape an action on all states by dying during it. */
+/* Tests the cutoff, `older_than` and `newer_than`. Ages are measured at the cutoff. */
 static bool matches_age(const jobq__selection *s, const jobq_info *job)
 {
-    const int64_t pushed_ms = effective_push_time(s, job);
-    const int64_t since_ms = job->record->state == JOBQ_DEAD ? job->record->died_at_ms : pushed_ms;
     const jobq_filter *f = &s->filter;
+    const int64_t pushed_ms = effective_push_time(s, job);
+    const int64_t age_from_ms =
+        job->record->state == JOBQ_DEAD ? job->record->died_at_ms : pushed_ms;
+    /* "Retry all dead jobs" must skip a job that dies during the action, but "delete all jobs" must
+     * include it. */
+    const int64_t selectable_from_ms = s->states == JOBQ__ONLY_DEAD ? age_from_ms : pushed_ms;
 
-    return (s->states == JOBQ__ONLY_DEAD ? since_ms : pushed_ms) <= s->until_ms &&
-           (!f->older_than_ms || since_ms <= s->until_ms - f->older_than_ms) &&
-           (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
+    return selectable_from_ms <= s->until_ms &&
+           (!f->older_than_ms || age_from_ms <= s->until_ms - f->older_than_ms) &&
+           (!f->newer_than_ms || age_from_ms > s->until_ms - f->newer_than_ms);
 }
 
-/* Whether the job inherits an argument with this value from its origin. A NULL slice as `name`
- * matches any argument. */
+/* Whether the job inherits an argument with this value from its origin. For example, erasing the
+ * jobs with user_id=42 also covers the later jobs of their chains that have no user_id of their
+ * own. A NULL slice as `name` matches any argument. */
 static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
                               const char *value)
 {
     jobq_slice origin, arguments;
 
-    if (!s->follows_origins || s->filter.hide_payloads ||
-        !(origin = jobq__info_context(job, JOBQ__CONTEXT_ORIGIN)).p)
+    if (!s->follows_origins || s->filter.hide_payloads)
+        return false;
+    origin = jobq__info_context(job, JOBQ__CONTEXT_ORIGIN);
+    if (!origin.p)
         return false;
     arguments.p = jobq_info_arguments(job, &arguments.n);
     return jobq__origin_has_argument(origin, arguments, name, jobq__slice_text(value));
@@ -322,7 +341,7 @@ static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jo
 
 static bool has_argument(const jobq__selection *s, const jobq_info *job)
 {
-    const char *selector = s->filter.arg;
+    const char *selector = s->filter.arg; /* NAME=VALUE */
     const size_t n = strcspn(selector, "=");
 
     return jobq__info_has_argument(job, selector) ||
@@ -340,22 +359,29 @@ static bool matches_fields(const jobq__selection *s, const jobq_info *job)
            (!f->key || has_failure_key(job, f->key));
 }
 
-int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
+static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
-    if (s->selects)
-        return s->selects(s->context, job);
-    if (s->filter.larger_than &&
-        jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
-        return 0;
-    if (!matches_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
-        return 0;
-    if (!s->filter.search || inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
+    if (inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
         return 1;
     if (s->matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
         return 1;
     return jobq__job_contains(job, &s->filter, store);
 }
 
+/* Returns 1, 0 or an error code. The store has already applied the queue, state and reason. */
+int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
+{
+    if (s->selects) /* the caller's own test replaces the filter */
+        return s->selects(s->context, job);
+    if (s->filter.larger_than &&
+        jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
+        return 0;
+    if (!matches_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
+        return 0;
+    return s->filter.search ? matches_search(s, job, store) : 1;
+}
+
+/* Tests a job that is not enqueued yet, such as a later job of a chain. */
 int jobq__selection_matches_push(const jobq__selection *s, const jobq_push *push,
                                  int64_t pushed_at_ms)
 {

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the store's status (mysql_status) in one query: the time, the worker's record, the next due
- * time, whether jobs are ready, and the control version, a counter of pauses, restarts and cancel
- * requests. Maintenance needs it, and so does the exchange, the call that acknowledges and reserves
- * jobs.
+ * The status query, which tells a worker in one round trip what needs doing: whether its lease is
+ * still valid, whether jobs are ready, and when maintenance is due. It also returns the control
+ * version, a counter that changes with each pause, restart or cancel request.
  *
- * On request, the query also returns a row for each queue (exchange->status). It says when a worker
- * must next run the queue's coordinator, the code that applies limits, fires schedules and advances
- * workflows.
+ * A jobq_exchange is a worker's request to acknowledge and reserve jobs, and names the worker and
+ * its queues. With a `status` array, the query returns one row per queue. That row says when to
+ * run the queue's coordinator, which applies limits, fires schedules and advances workflows.
+ *
+ * The queries (sql/queries/exchange.sql) take the queue names twice: as an SQL list to look for
+ * ready jobs, and as a JSON array from which they make one row per queue.
  *
  * A read-only server returns SQL_CONTROL_READ_ONLY as its control version, so that idle workers
  * notice a failover too.
@@ -46,6 +48,7 @@ static bool wants_queue_status(const jobq_exchange *exchange)
     return exchange->status && exchange->queue_count > 0;
 }
 
+/* Formats the JSON array for the status query, or a NULL slice if no rows per queue are wanted. */
 int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
                                   jobq_slice *list_out)
 {
@@ -55,13 +58,18 @@ int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *excha
     return jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, list_out);
 }
 
-/* Fills in one element of exchange->status from the columns that start at `first`. NUMBER is the
- * queue's position in the list, counted from 1. */
+/* Fills in one queue's element of exchange->status. */
 static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *exchange,
                               int64_t now_ms)
 {
-    enum { NUMBER, FLAGS, WAKE_AT, CLAIMED_UNTIL, HAS_JOURNAL };
-    const size_t index = (size_t)row->integer(row, first + NUMBER) - 1;
+    enum {
+        POSITION,      /* of the queue in the JSON array, counted from 1 */
+        FLAGS,         /* JOBQ_QUEUE_* */
+        WAKE_AT,       /* when the coordinator must next run */
+        CLAIMED_UNTIL, /* until when a process has locked the coordinator */
+        HAS_EVENTS     /* the coordinator has job events to process, so it is due now */
+    };
+    const size_t index = (size_t)row->integer(row, first + POSITION) - 1;
 
     if (index >= exchange->queue_count)
         return;
@@ -70,28 +78,27 @@ static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_e
                             .flags = (uint8_t)row->integer(row, first + FLAGS),
                             .due_at_ms = row->integer(row, first + WAKE_AT),
                             .claimed_until_ms = row->integer(row, first + CLAIMED_UNTIL)};
-    /* The coordinator is due at once if it has unprocessed job events. */
-    if (row->integer(row, first + HAS_JOURNAL))
+    if (row->integer(row, first + HAS_EVENTS))
         mark_due(&exchange->status[index], now_ms);
 }
 
-/* Reads a result that is at its first row, from the column `first` on. Every row repeats the
- * store's status. The column ANY_READY is valid only with ready_checked. */
+/* Reads the result of a status query. `rows` must be at its first row. The status starts at column
+ * number `first`, because fast_path.c selects other columns before it. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out)
 {
     enum {
         NOW,
-        WORKER,
+        WORKER, /* the key of this worker's record, or 0 */
         LEASE_VALID,
-        ANY_RESCUED,
-        NEXT_DELAYED,
-        NEXT_DONE,
-        NEXT_DEAD,
-        NEXT_LEASE_EXPIRY,
+        ANY_RESCUED,       /* jobs that were taken back from a dead worker are waiting */
+        NEXT_DELAYED,      /* when the next delayed job is due */
+        NEXT_DONE,         /* when the retention of a done job next ends */
+        NEXT_DEAD,         /* the same for a dead job */
+        NEXT_LEASE_EXPIRY, /* among the other workers */
         CONTROL_VERSION,
-        ANY_READY,
-        QUEUE_STATUS
+        ANY_READY,   /* valid only with ready_checked */
+        QUEUE_STATUS /* only the columns from here on differ between rows */
     };
 
     *out = (mysql_status){.now_ms = rows->integer(rows, first + NOW),
@@ -102,14 +109,20 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
                           .ready_checked = ready_checked,
                           .next_lease_expiry = rows->integer(rows, first + NEXT_LEASE_EXPIRY),
                           .control_version = rows->integer(rows, first + CONTROL_VERSION)};
-    /* Maintenance is due when the next delay, or the retention of a done or dead job, ends. */
+
+    /* Maintenance is due at the earliest of these three times. */
     for (int column = first + NEXT_DELAYED; column <= first + NEXT_DEAD; column++)
         if (!jobq__mysql_is_null(rows, column))
             jobq__keep_earliest(&out->next_due, rows->integer(rows, column));
-    for (bool has_row = wants_queue_status(exchange); has_row; has_row = rows->next(rows))
+
+    if (!wants_queue_status(exchange))
+        return;
+    do {
         read_queue_status(rows, first + QUEUE_STATUS, exchange, out->now_ms);
+    } while (rows->next(rows));
 }
 
+/* WITH_QUEUES adds the column ANY_READY, and AND_COORDINATORS adds the rows per queue. */
 static const char *choose_status_query(const jobq_exchange *exchange, bool check_ready)
 {
     if (wants_queue_status(exchange))
@@ -120,21 +133,21 @@ static const char *choose_status_query(const jobq_exchange *exchange, bool check
 int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out)
 {
-    const mysql_arg queues =
+    const mysql_arg queues_to_check =
         bytes_list_arg(exchange->queues, check_ready ? exchange->queue_count : 0);
     jobq__sql_rows *rows = NULL;
-    jobq_slice list;
-    int rc = jobq__mysql_status_queue_list(store, exchange, &list);
+    jobq_slice queues_json;
+    int rc = jobq__mysql_status_queue_list(store, exchange, &queues_json);
 
     if (rc < 0)
         return rc;
-    rc = jobq__mysql_select_row(
-        store, choose_status_query(exchange, check_ready),
-        ARGS(int_arg(store->server_start_ms), bytes_arg(exchange->worker), queues, bytes_arg(list)),
-        &rows);
+    rc = jobq__mysql_select_row(store, choose_status_query(exchange, check_ready),
+                                ARGS(int_arg(store->server_start_ms), bytes_arg(exchange->worker),
+                                     queues_to_check, bytes_arg(queues_json)),
+                                &rows);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    jobq__mysql_read_status_rows(rows, 0, exchange, check_ready, out);
+    jobq__mysql_read_status_rows(rows, /* first */ 0, exchange, check_ready, out);
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }
 
@@ -143,21 +156,22 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, b
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out)
 {
-    enum { ANY_READY, ANY_NEEDS_ROUND, DUE_IN, CONTROL_VERSION };
+    enum { ANY_READY, ANY_COORDINATOR_DUE, DUE_IN, CONTROL_VERSION };
     jobq__sql_rows *row = NULL;
-    jobq_slice list;
+    jobq_slice queues_json;
     int64_t due_in_ms;
-    int rc = jobq__mysql_format_queue_list(store, queues, queue_count, &list);
+    int rc = jobq__mysql_format_queue_list(store, queues, queue_count, &queues_json);
 
     if (rc < 0)
         return rc;
     rc = jobq__mysql_select_row(store, SQL_QUEUES_POLL,
-                                ARGS(bytes_list_arg(queues, queue_count), bytes_arg(list)), &row);
+                                ARGS(bytes_list_arg(queues, queue_count), bytes_arg(queues_json)),
+                                &row);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
     due_in_ms = jobq__max(row->integer(row, DUE_IN), 0);
     *out = (mysql_poll){.any_ready = row->integer(row, ANY_READY),
-                        .any_needs_round = row->integer(row, ANY_NEEDS_ROUND),
+                        .any_needs_round = row->integer(row, ANY_COORDINATOR_DUE),
                         .due_in_ms = jobq__mysql_is_null(row, DUE_IN) ? -1 : due_in_ms,
                         .control_version = row->integer(row, CONTROL_VERSION)};
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;

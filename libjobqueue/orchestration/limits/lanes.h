@@ -1,21 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * The bookkeeping for limits and pauses of job names, tags and arguments.
+ * Keeps jobs whose limit is full from holding up the other jobs of their queue.
  *
- * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
- * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
- * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ * A job that is subject to limits starts out blocked. The queue's coordinator runs in "rounds":
+ * each loads the state below, "admits" (makes ready) the jobs that the limits allow, and stores the
+ * state again. Groups of jobs, such as one per customer, are served in the order of their "turn", a
+ * number that grows each time that the group is served (fairness.h).
  *
- * A lane's "condition" is what its next job needs besides room in its group and queue. A "wait
- * list" is an index of all lanes with the same condition, sorted by whose turn is next
- * (fairness.h).
+ * Suppose that at most 2 Export jobs run at once. A job name, tag or argument with such a limit,
+ * or with a pause, is a "selector". Each group's blocked jobs are divided into "lanes" by the
+ * selectors that they match:
  *
- * For example, if the job name Export has a concurrency of 2, each customer's waiting exports are
- * one lane, and all those lanes are in one wait list. The coordinator reads that list only while
- * fewer than 2 exports are admitted (ready or running), so waiting exports cost nothing.
+ *     group   lane       jobs
+ *     alice   (base)     Mail, Mail       new jobs, and those that match no selector
+ *     alice   {Export}   Export, Export
+ *     bob     {Export}   Export
  *
- * A group is a set of jobs that share limits, here those of a customer. A "turn" is the virtual
- * time at which a group or lane is served next. A "round" is one iteration of the coordinator.
+ * Alice's mails can thus pass her exports. The two {Export} lanes wait for the same thing, so they
+ * are in one "wait list". A round reads that list only while fewer than 2 exports are ready or
+ * running, so waiting exports cost nothing.
+ *
+ * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
@@ -25,47 +30,56 @@
 
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
+/* What a lane's next job waits for, apart from the limits of its group and queue. */
 typedef struct {
-    jobq_slice selectors; /* each of these selectors must have room */
-    /* No job of the lane is more urgent than this. JOBQ__TOP_PRIORITY if that is not known. */
+    jobq_slice selectors; /* the limit of each must allow another job */
+    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. A round that admits only
+     * higher priorities skips the lane. */
     uint8_t priority;
 } jobq__condition;
 
 /* ---- the lanes of a queue -------------------------------------------------------------------- */
 
+/* A selector's limit and how much of it is in use, such as 1 of 2 exports. */
 typedef struct jobq__selector_usage {
     struct jobq__selector_usage *next;
     jobq_slice id;
     jobq__usage usage;
 } jobq__selector_usage;
 
+/* The lanes with the same condition. Each has a key (condition, turn, lane name) in the queue's
+ * sorted key-value map, so reading a range of keys finds the lanes that are next. */
 typedef struct jobq__wait_list {
     struct jobq__wait_list *next;
     jobq__condition condition;
-    bool has_keys; /* may stay true after the last one is deleted, until the list is next read */
-    /* Not stored: */
-    bool has_default_lane; /* jobs without a group wait here; their lanes need no key */
-    jobq_kv_range page;    /* the keys that this round has read */
+    bool has_keys; /* may be stale: only reading the list shows that its last key is gone */
+
+    /* The remaining fields last for one round. */
+
+    /* A lane of jobs without a group waits here. It has no key, as every round loads it. */
+    bool has_default_lane;
+    jobq_kv_range page; /* the keys that this round has read */
 } jobq__wait_list;
 
-/* Part of the queue's state. Set `txn` and `rules` before calling any function. */
+/* The usages and wait lists of one queue. Set `txn` and `rules` before calling any function. */
 typedef struct {
     jobq__txn *txn;
-    const jobq__shared_rules *rules;
+    const jobq__shared_rules *rules; /* the configured limits and pauses */
     jobq__selector_usage *usages;
     jobq__wait_list *lists;
 } jobq__queue_lanes;
 
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
-/* Calls jobq__usage_end_round for each selector, which sets the timers for rate limits. Returns
- * whether any selector's limit is in use. */
+/* Records this round's job starts for the rate limits, and sets timers for when those limits allow
+ * more. Returns whether any selector's limit is in use. */
 bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
-/* Returns the bytes that jobq__queue_lanes_decode reads. Call the function above first. */
+/* Returns the bytes that jobq__queue_lanes_decode reads. End the round first. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
 
 /* Returns the usage and the rule of one selector. */
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
-/* Calls jobq__usage_change for each selector in the set. */
+/* Updates the usage of each selector, for example after `count` jobs were admitted or have ended.
+ * The flags (JOBQ_ADMISSION_*) say how those jobs counted against limits before, and do now. */
 void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
                                   uint8_t new_flags, int64_t count);
 /* Returns how many more jobs all of the selectors allow, or INT32_MAX if none has a limit or
@@ -74,11 +88,11 @@ int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
 /* Whether any of the selectors has a rate limit. */
 bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
 
-/* Whether a round that admits no job below `min_priority` could admit one with this condition. */
+/* Whether the selectors allow another job, and the priority is at least `min_priority`. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority);
-/* Whether the condition of any wait list that has lanes holds. Call it after the groups have been
- * saved. */
+/* Whether a lane in any wait list could have a job admitted. Save the groups first, because that
+ * brings the wait lists up to date. */
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
 
 /* Returns the range of the list's first `limit` keys. */
@@ -94,12 +108,14 @@ typedef struct jobq__lane {
     /* The group's turn when the lane began to wait, or 0. The lane keeps this place in its list
      * while the group's other lanes take turns, because it could otherwise starve. */
     int64_t turn;
-    jobq_slice key;                   /* in a wait list, as the store has it; absent if none */
-    jobq__condition stored_condition; /* as the last round left it */
-    /* Not stored: */
-    bool has_jobs; /* it may have blocked jobs */
-    /* What this round finds that the lane waits for. It starts as the lane's own selectors with
-     * JOBQ__TOP_PRIORITY, because new jobs may have made stored_condition obsolete. */
+    jobq_slice key;                   /* the lane's stored key in a wait list, or a NULL slice */
+    jobq__condition stored_condition; /* what the lane waited for at the end of the last round */
+
+    /* The remaining fields last for one round. */
+
+    bool has_jobs; /* the lane may have blocked jobs */
+    /* What the lane waits for now. Each round works this out again, because a more urgent job may
+     * have arrived. It starts as the lane's own selectors with JOBQ__TOP_PRIORITY. */
     jobq__condition condition;
     const jobq_peek_range *peeked; /* its first jobs, if this round has read them */
     int64_t admitting;             /* jobs that this round admits */

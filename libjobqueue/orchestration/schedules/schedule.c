@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes schedules, and builds the job for a tick (a time at which a schedule pushes its job).
+ * Reads and writes schedules (recurring jobs), and builds the job for a tick, a time at which a
+ * schedule is due. fire.c decides when to push that job.
  *
- * Each queue with schedules also has a "clock" record with the latest time at which one was
- * written. If that is in the future, the store's clock has been set back, and fire.c corrects the
- * next ticks. schedule.h documents the functions.
+ * Each schedule is a record in the key-value map of its queue, which is accessed through a
+ * transaction (`txn`). Functions do not return its errors: jobq__txn_fail keeps the first negative
+ * code in txn->error, and ignores 0. To build a value, write to the buffer from jobq__txn_encoder,
+ * and take a copy with jobq__txn_encoded, or with jobq__txn_sealed to add a checksum.
  */
 #include "orchestration/schedules/schedule.h"
 
@@ -19,23 +21,12 @@
 #include "util/error.h"
 #include "util/sha256.h"
 
-/* Returns 64 bits of the SHA-256 digest. */
-static int64_t hash_bytes(const void *p, size_t n)
-{
-    unsigned char digest[JOBQ__SHA256_SIZE] = {0};
-    jobq__decoder in = jobq__decoder_of(jobq__slice(digest, sizeof(digest)));
-    jobq__sha256 hash;
-
-    jobq__sha256_begin(&hash);
-    jobq__sha256_add(&hash, p, n);
-    jobq__sha256_end(&hash, digest);
-    return jobq__decode_int(&in);
-}
+/* ---- encoding -------------------------------------------------------------------------------- */
 
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
 {
-    const uint8_t bytes[] = {schedule->missed, schedule->overlap, schedule->is_declared,
-                             schedule->is_paused, schedule->held};
+    const uint8_t one_byte_fields[] = {schedule->missed, schedule->overlap, schedule->is_declared,
+                                       schedule->is_paused, schedule->held};
     const size_t start = out->n;
 
     jobq__encode_bytes(out, schedule->name);
@@ -43,11 +34,11 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__encode_bytes(out, schedule->timing.cron);
     jobq__encode_bytes(out, schedule->timing.timezone);
     jobq__encode_int(out, schedule->timing.every_ms);
-    jobq__buf_add(out, bytes, sizeof(bytes));
+    jobq__buf_add(out, one_byte_fields, sizeof(one_byte_fields));
     jobq__encode_int(out, schedule->next_ms);
     jobq__encode_int(out, schedule->last_ms);
     jobq__encode_int(out, schedule->skipped);
-    jobq__record_seal(out, start);
+    jobq__record_seal(out, start); /* appends the format version and a checksum */
 }
 
 static bool is_valid_time(int64_t ms)
@@ -60,6 +51,7 @@ static bool is_valid(const jobq__schedule *schedule)
     const int64_t every_ms = schedule->timing.every_ms;
     const bool has_valid_interval =
         schedule->timing.cron.p ? every_ms == 0 : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS;
+    /* `held` says why a due tick has not been pushed. UNREADABLE is never stored. */
     const bool has_valid_enums = schedule->missed <= JOBQ__MISSED_ALL &&
                                  schedule->overlap <= JOBQ__OVERLAP_SKIP &&
                                  schedule->held < JOBQ__HELD_UNREADABLE;
@@ -92,8 +84,24 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     return true;
 }
 
-/* A "declaration" is NAME@HASH. A worker publishes one for each schedule in its code. The hash
- * covers only the definition, so it stays the same as the schedule runs. */
+/* ---- schedules that are declared in code ----------------------------------------------------- */
+
+/* Returns 64 bits of the SHA-256 digest. */
+static int64_t hash_bytes(const void *p, size_t n)
+{
+    unsigned char digest[JOBQ__SHA256_SIZE] = {0};
+    jobq__decoder in = jobq__decoder_of(jobq__slice(digest, sizeof(digest)));
+    jobq__sha256 hash;
+
+    jobq__sha256_begin(&hash);
+    jobq__sha256_add(&hash, p, n);
+    jobq__sha256_end(&hash, digest);
+    return jobq__decode_int(&in);
+}
+
+/* Appends the schedule's "declaration", NAME@HASH. A worker publishes one for each schedule in its
+ * code, so that a schedule stops when a deployment removes it. The hash covers only the definition,
+ * so it stays the same as the schedule runs. */
 void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedule)
 {
     const jobq__schedule definition = {.name = schedule->name,
@@ -124,6 +132,8 @@ bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_recor
     return false;
 }
 
+/* ---- storage --------------------------------------------------------------------------------- */
+
 int jobq__schedule_fail_unreadable(jobq_slice name)
 {
     return jobq__error_set(JOBQ_EPROTO,
@@ -153,6 +163,9 @@ jobq_slice jobq__schedule_clock_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_CLOCK, jobq__slice(NULL, 0));
 }
 
+/* Reads the queue's "clock" record, which has the latest time at which a schedule was written. If
+ * that time is in the future, the store's clock has been set back. fire.c then corrects all of the
+ * queue's schedules, and keeps its position among them in `cursor`. */
 jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__schedule_clock_key(txn)));
@@ -186,6 +199,8 @@ void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)
     jobq__txn_update(txn, key, jobq__txn_encoded(txn));
 }
 
+/* Corrects the next tick after the store's clock was set back. If the clock went back by a day, for
+ * example, an hourly schedule would otherwise not run for a day. */
 void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule)
 {
     jobq__timing timing;
@@ -208,12 +223,24 @@ jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
+/* Describes the stored timer that makes a worker look at the schedule at `at_ms`. */
 jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms)
 {
     return (jobq__timer){.at_ms = at_ms, .owner = JOBQ__OWNER_SCHEDULES, .subject = name};
 }
 
-/* Returns the job's header with the schedule's name and the tick added to its context. */
+/* ---- the job for a tick ---------------------------------------------------------------------- */
+
+static jobq_slice format_time(jobq__txn *txn, int64_t ms)
+{
+    jobq__rfc3339_add(
+        jobq__txn_encoder(txn),
+        &(jobq_timestamp){.seconds = ms / 1000, .nanoseconds = (uint32_t)(ms % 1000) * 1000000});
+    return jobq__txn_encoded(txn);
+}
+
+/* Returns the job's header with two more entries in its context, the map of strings that the
+ * handler can read: the schedule's name and the time of the tick. */
 static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, int64_t tick_ms)
 {
     jobq__header header = {0};
@@ -223,16 +250,15 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
     context = jobq__txn_alloc(txn, (header.context_count + 2) * sizeof(*context));
     if (!context)
         return jobq__slice(NULL, 0);
+
     if (header.context_count > 0)
         memcpy(context, header.context, header.context_count * sizeof(*context));
-    jobq__rfc3339_add(jobq__txn_encoder(txn),
-                      &(jobq_timestamp){.seconds = tick_ms / 1000,
-                                        .nanoseconds = (uint32_t)(tick_ms % 1000) * 1000000});
     context[header.context_count++] =
         (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULE), schedule->name};
     context[header.context_count++] =
-        (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT), jobq__txn_encoded(txn)};
+        (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT), format_time(txn, tick_ms)};
     header.context = context;
+
     if (!txn->error)
         jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));
     return jobq__txn_encoded(txn);

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * How steps and signals are stored. A step is a named part of a handler whose outcome is saved, so
- * that a later run of the job replays it instead of repeating it. A signal is a named value that is
- * sent to a job. Both are attachments (key-value pairs that are stored with the job).
+ * How the steps and signals of a job are stored (see doc/internals/steps.md).
  *
- * A step's "occurrence" counts the earlier steps of the same name in the run. Its "undo" is a
- * function that compensates it. A "fence" is a number that increases with each delivery of the job,
- * and so identifies a run. See doc/internals/steps.md.
+ * A step is a named part of a handler whose outcome is saved. When the job runs again, the handler
+ * starts from the top, and each finished step returns its saved outcome ("replays"). There are five
+ * kinds of step:
  *
- * A step runs a function, sleeps, waits for a signal, "calls" (starts and awaits) child jobs, or
- * "commits", after which the earlier steps are never undone.
+ *     function  runs application code, such as a charge. It can have an "undo", such as a refund,
+ *               which runs if the job gives up or is cancelled.
+ *     sleep     suspends the job for some time
+ *     wait      suspends the job until it is sent a signal, which is a named value
+ *     call      starts child jobs and waits for them
+ *     commit    makes the earlier steps final, so that their undos never run
+ *
+ * Everything is stored in "attachments", key-value pairs that belong to the job. A suspended job
+ * names one key that it awaits, and the store wakes the job when that key is written.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_RECORD_H
 #define JOBQ_ORCHESTRATION_STEPS_RECORD_H
@@ -25,22 +30,36 @@ enum {
     JOBQ__UNUSED_SIGNALS_MAX = 1000
 };
 
-/* A key is one of these types, a name, a NUL and a number. */
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* A key consists of one of these types, a name, a NUL and a number. */
 enum {
-    JOBQ__KEY_STEP = 's',   /* the number is the occurrence */
+    /* Keys with a step's name and "occurrence". If a loop runs the step "charge" three times, the
+     * occurrences are 0, 1 and 2. */
+
+    JOBQ__KEY_STEP = 's', /* the step's record */
+    JOBQ__KEY_UNDO = 'u', /* the record of its undo */
+    /* A number that changes the step's idempotency key after an undo. A payment provider would
+     * otherwise ignore a new charge after a refund as a duplicate. */
+    JOBQ__KEY_GENERATION = 'n',
+    /* A copy of a record that an operator's retry has discarded. The handler may still have to
+     * replay the step to reach the undos of later steps. */
+    JOBQ__KEY_DISCARDED = 'd',
+
+    /* Keys that the sender of a signal writes. */
+
     JOBQ__KEY_SIGNAL = 'g', /* the signals of each name are numbered from 0, without gaps */
-    JOBQ__KEY_TOKEN = 't',  /* the number is the idempotency token of a delivered signal */
-    /* Written with every signal, under the name "*" and numbered across all names. A job that waits
-     * for any of several signals awaits the next of these keys. */
-    JOBQ__KEY_ARRIVAL = 'a', /* numbers all signals of the job; the name is "*" */
-    /* These have the name and the occurrence of a step: */
-    JOBQ__KEY_UNDO = 'u',       /* the record of its undo */
-    JOBQ__KEY_GENERATION = 'n', /* a number that changes its idempotency key after an undo */
-    JOBQ__KEY_DISCARDED = 'd',  /* its record before a retry discarded it, if undos were pending */
-    /* These have the id of a batch of child jobs as their name (flows/parent.h): */
+    JOBQ__KEY_TOKEN = 't',  /* the number is an idempotency token, which prevents duplicates */
+    /* Numbers all signals of the job under the name "*". A job can await only one key, so a wait
+     * for any of several signals awaits the next of these. */
+    JOBQ__KEY_ARRIVAL = 'a',
+
+    /* Keys of a call. The name is the id of the batch of child jobs (flows/parent.h). */
+
     JOBQ__KEY_MARKER = 'm', /* exists while the job waits for the children */
-    JOBQ__KEY_REPORT = 'r'  /* their outcomes, once all have ended */
+    JOBQ__KEY_REPORT = 'r'  /* the children's outcomes, once all have ended */
 };
+
 typedef struct {
     char bytes[1 + JOBQ__STEP_NAME_MAX + 1 + 8];
     size_t n;
@@ -52,8 +71,10 @@ jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *n
 /* Returns the key's type, or 0 if it is malformed. The name points into the key. */
 char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out);
 
+/* ---- records --------------------------------------------------------------------------------- */
+
 /* The record of a step, an undo, or a signal that no wait has consumed. Times are on the store's
- * clock, or 0. */
+ * clock, or 0. A "fence" identifies a run of the job: it increases with each delivery. */
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING includes a function that waits for its next try */
@@ -61,20 +82,28 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;
     const char *error_class, *error_message; /* each may be NULL */
-    const char *flow_id;                     /* of a call: the id of its batch, or NULL */
-    jobq_slice children;                     /* of a call: the children's encoded outcomes */
-    /* Of a wait for several signals: their names, or the one that it took. Otherwise NULL. */
+
+    /* For a call: */
+    const char *flow_id; /* the id of the batch of child jobs, or NULL */
+    jobq_slice children; /* their encoded outcomes */
+
+    /* For a wait for several signals: their names, and later the name of the one received. */
     const char *signals;
-    bool is_started; /* the function was running when this was stored */
-    /* Of a function that failed. Its `value` remains the last checkpoint. */
+
+    /* For a function. After a failed try, `value` remains the progress that it last saved. */
+    bool is_started;           /* the function was running when this was stored */
     int64_t failures, crashes; /* the failed tries, and how many of them were crashes */
     const char *error_where, *error_trace;
     jobq_step_value error_code;
-    /* The fence of the run in which the step failed or timed out. A later retry of the job runs the
-     * step again. It is 0 once the handler has caught the failure, which is then final. */
+
+    /* The run in which the step failed or timed out. If an operator retries the job after that run,
+     * the step runs again. If the handler catches the failure and continues, this becomes 0, and
+     * later runs replay the failure so that they take the same path. */
     int64_t failed_in_fence;
-    bool is_for_caught_failure; /* of an undo: it runs although the job continues */
-    int64_t done_in_fence;      /* of an undo: the fence of the run in which it succeeded, or 0 */
+
+    /* For an undo: */
+    bool is_for_caught_failure; /* only this step is undone; the handler has caught its failure */
+    int64_t done_in_fence;      /* the run in which the undo succeeded, or 0 */
 } jobq__step_record;
 
 /* A record with its key. It points into the attachment. */
@@ -92,13 +121,14 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
                                       const char *name, int64_t number);
 
 #define JOBQ__COMMIT_NAME "commit" /* the name of every commit step */
-/* The key of the job's jobq__undo_request (undos.h). */
+/* The key of the request to run the job's undos, which says why the job ends (undos.h). */
 #define JOBQ__UNDO_REQUEST_KEY "x"
-/* A suspended job wakes when the key that it awaits is written. A sleeping job awaits this one. */
+/* A sleeping job awaits this key, so that no write wakes it early. */
 #define JOBQ__NEVER_WRITTEN_KEY "-"
 
-/* Storing a step's outcome or checkpoint resets the job's count of tries. This key has the fence of
- * the last run that did so, in case its worker dies before it stores the new count. */
+/* A job that saves progress gets all of its tries again, but the stored count changes only
+ * when the run ends. This key has the fence of the last run that saved progress, so that the next
+ * worker can correct the count after a crash. */
 #define JOBQ__PROGRESS_KEY "p"
 
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
@@ -115,8 +145,13 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
 bool jobq__step_has_failed(const jobq__step_record *record);
 /* Whether the step has an outcome that a run can replay. */
 bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms);
-/* Whether `earlier`, the record of a step before a retry discarded it, is the better one to replay:
- * `later` has not succeeded, and either `earlier` has or `later` has no outcome yet. */
+/* Chooses between a step's discarded copy (`earlier`) and its current record (`later`). Returns
+ * true if the copy should be replayed:
+ *
+ *     `later` has succeeded       never
+ *     `later` has failed          if `earlier` has succeeded
+ *     `later` has no outcome yet  always
+ */
 bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later);
 /* Derives the idempotency key that a step can pass to external services. `generation` is the value
  * of the step's JOBQ__KEY_GENERATION, or absent. The time of the push tells apart two jobs that
@@ -124,7 +159,7 @@ bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_r
 void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const char *name,
                                 int64_t occurrence, jobq_slice generation,
                                 char out[JOBQ_STEP_KEY_SIZE]);
-/* Returns the public form of the record, without a handle. */
+/* Converts the record to the struct of the public API, except for its field `handle`. */
 jobq_step jobq__step_of_record(const jobq__step_record *record);
 
 /* These return 0 or an error code. `what` is "step" or "signal". */

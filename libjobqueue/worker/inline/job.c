@@ -9,8 +9,11 @@
  * when a shutdown has waited for the `drain` period, or at once if the shutdown or the job's
  * cancellation is "hard".
  *
- * The handler sees a jobq_job. state->current is the scheduler's record of the same job, and its
- * `delivery` describes the reservation. Deadlines are monotonic, and 0 means none.
+ * The handler sees a jobq_job, whose operations are `job_ops` below. The scheduler, which fetches
+ * jobs and stores their outcomes, has its own record of that job: state->current. The scheduler's
+ * control block holds the worker's flags, such as "stop" and "paused".
+ *
+ * Deadlines are on the monotonic clock, and 0 means no deadline.
  */
 #include <signal.h>
 #include <string.h>
@@ -171,9 +174,9 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_CLEANUP);
 }
 
-/* Schedules a job again that was handed out only to learn its handler's options. This happens for
- * the first job of a name whose handler the application supplies on demand
- * (scheduler/resolve.h). */
+/* An application can supply handlers on demand, so the worker may not know a job's timeout or
+ * tries yet. The first job of such a name is passed to the binding only to look up ("resolve") the
+ * handler. This returns that job to the scheduler, to be run with the handler's options. */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -184,6 +187,22 @@ static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__accept_resolved(scheduler, inflight->delivery, &policy);
 }
 
+static void record_run_metrics(struct jobq__inline *state, jobq__inflight *inflight)
+{
+    inflight->ran_us = jobq__clock_mono_us() - state->started_us;
+    inflight->usage = jobq__usage_end(&state->meter, state->started_us + inflight->ran_us);
+    jobq__jobs_count_run(state->scheduler, inflight);
+}
+
+/* Delays the next fetch by the option `rest`, a pause after each job whose handler has run. */
+static void schedule_rest(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    const int64_t rest_ms = scheduler->settings->rest_ms;
+
+    scheduler->input.fetch.rest_until_ms =
+        rest_ms > 0 && inflight->ran ? scheduler->now_ms + rest_ms : 0;
+}
+
 /* Ends the running job and queues its outcome, which the scheduler's next store call writes. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
 {
@@ -192,8 +211,8 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     char log[JOBQ__JOB_LOG_MAX];
 
     set_timer(state, 0);
-    /* SUSPENDED (the job will resume later) hides how the handler itself ended, such as by
-     * exit(). */
+    /* A job that has asked to resume later has the outcome SUSPENDED even if its handler then
+     * called exit(). The safety of the process depends on how the handler really ended. */
     stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? scheduler->worker->job.handler_outcome
                                                             : outcome);
     jobq__heartbeat_stop(state->heartbeat);
@@ -208,16 +227,13 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     inflight->delay_ms = delay_ms;
     jobq__inflight_set_log(inflight, jobq__log_ring_read(scheduler->worker->job.own_log, log));
     if (jobq__outcome_was_started(outcome)) {
-        inflight->ran_us = jobq__clock_mono_us() - state->started_us;
-        inflight->usage = jobq__usage_end(&state->meter, state->started_us + inflight->ran_us);
-        jobq__jobs_count_run(scheduler, inflight);
-        scheduler->input.fetch.rest_until_ms =
-            scheduler->settings->rest_ms > 0 && inflight->ran
-                ? scheduler->now_ms + scheduler->settings->rest_ms
-                : 0;
+        record_run_metrics(state, inflight);
+        schedule_rest(scheduler, inflight);
     }
     jobq__jobs_end(scheduler, inflight, outcome);
 }
+
+/* ---- the operations of a jobq_job ------------------------------------------------------------ */
 
 /* Returns NULL once the worker has finished. */
 static struct jobq__inline *state_of(const jobq_job *job)
@@ -234,6 +250,22 @@ static int check_current(const jobq_job *job)
     return 0;
 }
 
+static void attach_result(struct jobq__inline *state, jobq_job *job)
+{
+    jobq__job_encode_result(job, /* with_result */ true, &state->result_data);
+    jobq__inflight_set_result(state->current,
+                              jobq__slice(state->result_data.p, state->result_data.n));
+}
+
+/* A handler can ask for a retry with a new payload (a "revision"), as Celery's retry() does. A
+ * retried job has no result, so the revision uses that buffer. Returns false if out of memory. */
+static bool attach_revision(jobq__inflight *inflight, const jobq_job *job)
+{
+    jobq__inflight_set_result(inflight, job->revision);
+    return inflight->result_data.n > 0;
+}
+
+/* Copies the job's error, result or revision to the scheduler's record, and ends the job. */
 static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
@@ -246,16 +278,10 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     state->current->delivery->cause = job->cause;
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
-    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
-        jobq__job_encode_result(job, /* with_result */ true, &state->result_data);
-        jobq__inflight_set_result(state->current,
-                                  jobq__slice(state->result_data.p, state->result_data.n));
-    } else if (jobq__job_revision(job, outcome).p) {
-        /* A revision is a new payload for the retry, and is passed in place of a result. */
-        jobq__inflight_set_result(state->current, job->revision);
-        if (state->current->result_data.n == 0) /* out of memory: requeue without using a try */
-            outcome = JOBQ_OUTCOME_STOPPED;
-    }
+    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
+        attach_result(state, job);
+    else if (jobq__job_revision(job, outcome).p && !attach_revision(state->current, job))
+        outcome = JOBQ_OUTCOME_STOPPED; /* requeues the job without using a try */
     jobq__inline_end_current(state, outcome, delay_ms);
     return 0;
 }
@@ -326,6 +352,7 @@ static int report_progress(jobq_job *job)
     return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
 }
 
+/* Lends the worker's store connection to the job for one operation. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     struct jobq__inline *state = state_of(job);
@@ -339,8 +366,8 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
-/* `for_done`: the handler requested a done statement, which is SQL that completes the job in the
- * application's own transaction. */
+/* Ends that operation. With `for_done`, the operation gave the handler SQL that completes the job
+ * in the application's own transaction, so the scheduler may later find the job already done. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     struct jobq__inline *state = state_of(job);
@@ -366,6 +393,13 @@ static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
            (state->drain_deadline_ms > 0 && now_ms >= state->drain_deadline_ms);
 }
 
+static void record_interruption_by_shutdown(const struct jobq__inline *state)
+{
+    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+        jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+    stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
+}
+
 /* Returns the JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
 static int receive_interrupt(jobq_job *job)
 {
@@ -378,14 +412,9 @@ static int receive_interrupt(jobq_job *job)
     jobq__inline_handle_signals(state);
     poll_cancellation(state);
     if (!state->stop_received && is_stop_due(state, now_ms)) {
-        const bool is_shutdown = state->current->cancel != JOBQ_CANCEL_HARD;
-
         state->stop_received = true;
-        if (is_shutdown &&
-            atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
-            jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
-        if (is_shutdown)
-            stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
+        if (state->current->cancel != JOBQ_CANCEL_HARD)
+            record_interruption_by_shutdown(state);
         kind = JOBQ_INTERRUPT_STOP;
     } else if (!state->timeout_received && state->deadline_ms > 0 && now_ms >= state->deadline_ms) {
         state->timeout_received = true;
@@ -408,14 +437,14 @@ static int get_interruption(const jobq_job *job)
     if (state->stop_received)
         return JOBQ_INTERRUPT_STOP;
     /* Past the deadline, the job counts as timed out even if it never received the interrupt
-     * through jobq_job_interrupted, because the timer's signal may still have aborted a system call
+     * through receive_interrupt, because the timer's signal may still have aborted a system call
      * in the handler. */
     return state->has_timer && state->deadline_ms > 0 && jobq__clock_mono_ms() >= state->deadline_ms
                ? JOBQ_INTERRUPT_TIMEOUT
                : JOBQ_INTERRUPT_NONE;
 }
 
-/* Starts a thread that renews the lease if the job has no timeout, which a lease could cover. */
+/* A job without a timeout can outlast any lease, so a thread renews its lease while it runs. */
 static void start_heartbeat_if_needed(struct jobq__inline *state, const jobq__delivery *delivery)
 {
     const jobq__scheduler *scheduler = state->scheduler;
@@ -430,26 +459,36 @@ static void start_heartbeat_if_needed(struct jobq__inline *state, const jobq__de
                            delivery->id);
 }
 
-/* Restarts the job's timeout. The lease must outlast the new deadline, but it has a margin of one
- * lease period, so it is extended only when a third of that margin is used up. */
+/* Tells the scheduler how far the handler has got with its steps. */
+static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
+{
+    if (job->has_reset_counters)
+        jobq__retry_reset_counters(&delivery->counters);
+    delivery->in_step = job->running_step != NULL;
+    delivery->policy.has_attachments |= job->steps != NULL; /* steps are stored as attachments */
+}
+
+/* The lease ends at least one lease period after `leased_deadline_ms`, the job's deadline at the
+ * last renewal. To save store calls, the deadline may use up a third of that margin. */
+static bool needs_longer_lease(const struct jobq__inline *state)
+{
+    return state->deadline_ms - state->leased_deadline_ms >
+           state->scheduler->settings->lease_ms / 3;
+}
+
+/* A handler can divide its work into steps, whose results are stored. Each stored step gives the
+ * job its full timeout and all of its tries again. This applies those new limits. */
 static void reset_limits(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
     jobq__delivery *delivery = state->current->delivery;
     const int64_t timeout_ms = job->policy.timeout_ms;
 
-    /* Tell the scheduler about the job's steps, the parts of a handler whose results are stored as
-     * attachments of the job. A stored step resets the count of tries. */
-    if (job->has_reset_counters)
-        jobq__retry_reset_counters(&delivery->counters);
-    delivery->in_step = job->running_step != NULL;
-    delivery->policy.has_attachments |= job->steps != NULL;
-
+    copy_step_state(delivery, job);
     state->deadline_ms = timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0;
     start_heartbeat_if_needed(state, delivery);
     set_timer(state, next_interrupt_ms(state));
-    if (!state->heartbeat &&
-        state->deadline_ms - state->leased_deadline_ms > state->scheduler->settings->lease_ms / 3)
+    if (!state->heartbeat && needs_longer_lease(state))
         extend_job(job);
     jobq__error_clear();
 }
@@ -467,6 +506,26 @@ static const jobq__job_ops job_ops = {
     .acquire_store = acquire_store,
     .release_store = release_store,
 };
+
+/* ---- starting a job -------------------------------------------------------------------------- */
+
+/* A worker that has fetched a job is registered in the store and ready. This tells health checks
+ * and systemd so, because the worker's loop cannot while the handler runs. */
+static void report_worker_ready(struct jobq__inline *state)
+{
+    jobq__scheduler *scheduler = state->scheduler;
+
+    atomic_store(&scheduler->control_block->registered, 1);
+    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
+    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
+}
+
+/* Internal runs are not logged: those that only call a `failed` hook or look up a handler. */
+static void log_job_start(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
+{
+    if (scheduler->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
+        jobq__logger_processing(scheduler->logger, delivery);
+}
 
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 {
@@ -486,12 +545,8 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     start_heartbeat_if_needed(state, inflight->delivery);
     set_timer(state, next_interrupt_ms(state));
 
-    atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
-    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
-    if (scheduler->settings->verbose && !inflight->delivery->is_hook_job &&
-        !inflight->delivery->policy.unresolved)
-        jobq__logger_processing(scheduler->logger, inflight->delivery);
+    report_worker_ready(state);
+    log_job_start(scheduler, inflight->delivery);
 
     worker->job.ops = &job_ops;
     worker->job.owner = worker;

@@ -3,8 +3,10 @@
 """The kombu transport, which stores each task message as a job that has the task's name.
 
 Publishing goes from app.send_task() through Channel.basic_publish() to push(), which writes to the
-store, jobqueue's database. Message turns a job back into a message. A job's group is a key to which
-limits apply, and is unrelated to Celery's group().
+store, jobqueue's database. The body is serialized by then, so send_task() also provides a Call,
+which has the original arguments and canvas. The class Message turns a job back into a message.
+
+A job's group is a key to which limits apply, and is unrelated to Celery's group().
 
 The job's payload is a map:
 
@@ -51,9 +53,11 @@ from ._inheritance import (
     find_chord,
     format_origin,
 )
-from ._retry import consumed_jobs, current_run
+from ._retry import TaskRun, consumed_jobs, current_run
 from ._revocation import is_revoked, job_ids
-from ._settings import EVENTS, RPC, job_priority
+from ._settings import EVENTS as NO_EVENTS_WARNING
+from ._settings import RPC as NO_RPC_ERROR
+from ._settings import job_priority
 
 # Carries id_was_known and rate_limited from send_task() to push(). As Celery options, they would
 # also reach the application's routers and signal receivers.
@@ -113,10 +117,10 @@ def _build_options(
     return options
 
 
-def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
-    """Returns the job's context entries, by which Queue.forget() finds a person's data.
+def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
+    """Returns the metadata that Queue.forget() needs to erase all tasks of one person.
 
-    $origin     what the task inherits from the one that published it (see _inheritance.py)
+    $origin     the id and hashed arguments of the task that published this one
     $container  the task only calls or publishes other tasks
     $eraser     the message contains signatures of other tasks, in its canvas or its arguments
     $chord      the id of the chord that waits for the task
@@ -137,13 +141,14 @@ def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, 
 def _note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
     """If the task is a new member of a chord, updates what the chord's body will inherit.
 
-    The body gets the tags and argument hashes that all members share. A task that a member
-    publishes for the same chord (a retry, a replacement or the rest of a chain) is not a new
-    member.
+    If every member has user_id=42, for example, erasing that user must also find the body. The body
+    therefore inherits the tags and hashed arguments that all members share.
     """
     headers, parent = envelope["headers"], current_parent.get()
     chord = find_chord(headers, call.args, call.canvas)
-    if chord and not (parent and parent.chord and parent.chord.id == chord.id):
+    # A member's retry, its replacement and the rest of its chain all name the same chord again.
+    continues_member = chord and parent and parent.chord and parent.chord.id == chord.id
+    if chord and not continues_member:
         # "member" is a placeholder for the job id, which add_chord_member() ignores.
         origin = format_origin(app, "member", call.arguments(envelope), call.origin)
         add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))
@@ -174,24 +179,40 @@ def push(
     payload = build_payload(call, body, envelope, id_was_known, rate_limited)
     options = _build_options(app, queue, body, envelope, rate_limited)
 
-    # A retry in the same queue reuses the running job (see _retry.py).
-    run = current_run.get()
+    run = current_run.get()  # the task that is running, if any
     if run and run.is_retry(headers):
-        if queue == run.job.queue and run.retry_at is None:
-            if options["group"] == job_group(run.headers, run.job.payload["rate_limited"]):
-                # Setting the same group again would cost the job its place in the group's order.
-                del options["group"]
-            return run.revise(payload, options)
-        options["context"] = {"retry_of": run.job.id}  # a running job cannot change its queue
+        # A retry reuses the running job. Another queue, or a second retry(), needs a new job.
+        is_first_retry_call = run.retry_at is None
+        if queue == run.job.queue and is_first_retry_call:
+            _retry_running_job(run, payload, options)
+            return
+        options["context"] = {"retry_of": run.job.id}
 
-    if context := _build_context(call, body, headers):
+    if context := _build_erasure_context(call, body, headers):
         options["context"] = {**options.get("context", {}), **context}
-    # A revoked task loses its delay, because the revocation could expire before the task is due.
+
+    # Revocations expire. A task that is already revoked is therefore delivered at once, so that a
+    # worker discards it while the revocation still exists.
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
 
-    # Use the first free id that revoke() can derive from the task's, or else a random one.
-    for id in job_ids(headers["id"]):
+    _push_with_free_id(app, headers["id"], name, payload, options)
+
+
+def _retry_running_job(run: TaskRun, payload: dict[str, Any], options: dict[str, Any]) -> None:
+    """Makes the message the running job's next attempt, so that the task keeps one history."""
+    current_group = job_group(run.headers, run.job.payload["rate_limited"])
+    if options["group"] == current_group:
+        # Setting the same group again would cost the job its place in the group's order.
+        del options["group"]
+    run.revise(payload, options)
+
+
+def _push_with_free_id(
+    app: Any, task_id: Any, name: str, payload: dict[str, Any], options: dict[str, Any]
+) -> None:
+    """Tries the job ids that revoke() looks for, TASK_ID and TASK_ID:retry, then a random one."""
+    for id in job_ids(task_id):
         with suppress(DuplicateJob):
             app.queue.push(name, payload, id=id, **options)
             return
@@ -227,7 +248,8 @@ def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
     A task that a user has moved is routed to its new queue, because retry() repeats the route.
     """
     envelope: dict[str, Any] = json.loads(job.payload["envelope"])
-    if envelope.pop("queue", envelope["delivery_info"]["routing_key"]) != job.queue:
+    original_queue = envelope.pop("queue", envelope["delivery_info"]["routing_key"])
+    if original_queue != job.queue:
         envelope["delivery_info"] = {"exchange": "", "routing_key": job.queue}
     if isinstance(job, Job) and was_retried_manually(job):
         envelope["headers"]["expires"] = None
@@ -265,7 +287,8 @@ class Message(kombu.Message):
             body = _edit_body(task, job.payload, envelope["headers"])
         super().__init__(body, job, **envelope, **options)
 
-        # The message is redelivered if the job has run since the message was published.
+        # retry() gives the job a new message, and saves the number of runs so far as earlier_runs.
+        # Any other number means that this message has been delivered before.
         runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
         if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True
@@ -298,15 +321,9 @@ class Channel(virtual.Channel):
         self, message: Any, exchange: str, routing_key: str, *args: Any, **options: Any
     ) -> None:
         if "task" not in message["headers"]:
-            if exchange == self.app.conf.event_exchange:
-                if not self.app._has_warned_of_events:
-                    self.app._has_warned_of_events = True
-                    warnings.warn(EVENTS, stacklevel=1)
-                return
-            raise ImproperlyConfigured(
-                f'cannot publish to "{routing_key}": jobqueue stores only Celery tasks with '
-                "task_protocol 2; use a kombu.Connection of your own for other messages"
-            )
+            self._drop_event_or_raise(exchange, routing_key)
+            return
+
         flags = push_flags.get({})
         call = current_call.get() or Call(None, (), {})
         call.add_headers(message["headers"])
@@ -319,10 +336,23 @@ class Channel(virtual.Channel):
         }
         if call.canvas.get("chord") or call.canvas.get("chain"):
             _note_chord_member(self.app, call, envelope)
-        for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
+
+        queues = self._bound_queues(exchange, routing_key) if exchange else [routing_key]
+        for queue in queues:
             _retry_during_outage(
                 self.app, push, self.app, queue, message["body"], envelope, call, **flags
             )
+
+    def _drop_event_or_raise(self, exchange: str, routing_key: str) -> None:
+        """Handles a message that is not a task. Monitoring events are dropped, with one warning."""
+        if exchange != self.app.conf.event_exchange:
+            raise ImproperlyConfigured(
+                f'cannot publish to "{routing_key}": jobqueue stores only Celery tasks with '
+                "task_protocol 2; use a kombu.Connection of your own for other messages"
+            )
+        if not self.app._has_warned_of_events:
+            self.app._has_warned_of_events = True
+            warnings.warn(NO_EVENTS_WARNING, stacklevel=1)
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
         """Returns the names of the queues that the exchange routes to, or raises an error.
@@ -418,6 +448,6 @@ class Transport(virtual.Transport):
 
     def establish_connection(self, *args: Any, **options: Any) -> Any:
         if str(self.app.conf.result_backend).startswith("rpc"):
-            raise ImproperlyConfigured(RPC)
+            raise ImproperlyConfigured(NO_RPC_ERROR)
         _retry_during_outage(self.app, self.app.queue._ping)
         return super().establish_connection(*args, **options)
