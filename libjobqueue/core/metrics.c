@@ -74,23 +74,28 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
     jobq__activity_free(&buffer->activity);
 }
 
-/* Finds or adds a cell, trying index *last first. NULL means that the event is not counted. */
-static jobq_metrics *find_or_add_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
-                                      int64_t at_ms)
+/* Returns the cell for a queue and time, or NULL if the event is not counted. Consecutive events
+ * usually share a cell, so *cached_index remembers the result and is tried first. */
+static jobq_metrics *find_or_add_cell(jobq__metrics_buffer *buffer, size_t *cached_index,
+                                      jobq_slice queue, int64_t at_ms)
 {
     const int64_t minute = at_ms / MINUTE_MS;
     jobq_metrics *cell;
 
     reset_after_fork(buffer);
-    if (cell_matches(buffer, *last, queue, minute))
-        return &buffer->cells[*last].metrics;
+    if (cell_matches(buffer, *cached_index, queue, minute))
+        return &buffer->cells[*cached_index].metrics;
     if (jobq__queue_is_internal(queue))
         return NULL;
-    for (*last = buffer->count; *last > 0;)
-        if (cell_matches(buffer, --*last, queue, minute))
-            return &buffer->cells[*last].metrics;
+
+    for (size_t i = buffer->count; i-- > 0;) {
+        if (cell_matches(buffer, i, queue, minute)) {
+            *cached_index = i;
+            return &buffer->cells[i].metrics;
+        }
+    }
     cell = add_cell(buffer, queue, minute);
-    *last = cell ? buffer->count - 1 : 0;
+    *cached_index = cell ? buffer->count - 1 : 0;
     return cell;
 }
 
@@ -99,11 +104,13 @@ static jobq_metrics *find_or_add_cell(jobq__metrics_buffer *buffer, size_t *last
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms)
 {
-    jobq_metrics *cell =
-        now_ms - enqueued_at_ms < JOBQ__ACTIVITY_RETENTION_MS
-            ? find_or_add_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
-            : NULL;
+    jobq_metrics *cell;
 
+    /* A push is counted at the job's first delivery, but under the minute of the push. After a long
+     * delay, the store no longer keeps that minute. */
+    if (now_ms - enqueued_at_ms >= JOBQ__ACTIVITY_RETENTION_MS)
+        return;
+    cell = find_or_add_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms);
     if (cell)
         cell->counts[JOBQ_METRIC_PUSHED]++;
 }
@@ -140,8 +147,8 @@ static size_t histogram_bucket(int64_t duration_us)
     return i;
 }
 
-/* Returns the IS_* flags of an attempt. `disposition` is the retry policy's decision. Some outcomes
- * count as failures only if they come with an error. */
+/* Returns the IS_* flags of an attempt. `disposition` says what happens to the job next, such as a
+ * retry after a delay. */
 static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcome outcome,
                                  const jobq__disposition *disposition)
 {
@@ -149,51 +156,68 @@ static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcom
         return 0;
     if (!attempt->has_error)
         return outcome_flags[outcome];
+
+    /* The attempt has recorded an error, which makes some further outcomes failures. */
     switch (outcome) {
-    case JOBQ_OUTCOME_DONE: /* it failed, but the handler has passed the work on elsewhere */
+    case JOBQ_OUTCOME_DONE:
+        /* The handler failed, but a framework has acknowledged the job and handles the failure
+         * itself, for example by sending a copy elsewhere. */
         return IS_FAILURE;
-    case JOBQ_OUTCOME_SUSPENDED: /* with a delay, the job waits to retry a failed step */
+    case JOBQ_OUTCOME_SUSPENDED:
+        /* One step of the handler failed. It counts if the job now waits to retry that step. */
         return disposition->awaits && disposition->delay_ms > 0 ? IS_FAILURE_PER_NAME_ONLY : 0;
     case JOBQ_OUTCOME_UNDECODABLE:
     case JOBQ_OUTCOME_UNKNOWN_NAME:
     case JOBQ_OUTCOME_UNSUPPORTED_VERSION:
+        /* This worker cannot run the job. That counts only once the job is given up as dead. */
         return disposition->op == JOBQ_OP_DEAD ? IS_FAILURE_PER_NAME_ONLY : 0;
     default:
         return outcome_flags[outcome];
     }
 }
 
-void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
-                                 jobq_outcome outcome, const jobq__disposition *disposition)
+static void add_counts(jobq_metrics *cell, const jobq__ended_attempt *attempt, unsigned flags)
 {
-    const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
-    const unsigned flags = classify_attempt(attempt, outcome, disposition);
-    jobq_metrics *cell;
+    /* A retry is counted when it has run, and not when it is scheduled. Laravel, for example, may
+     * fail the job at its next delivery for having too many attempts, without running it. */
+    const bool is_retry = attempt->counters.failures + attempt->counters.crashes > 0;
 
-    if (!flags && duration_us < 0) /* a negative duration means that the handler never ran */
-        return;
-    cell =
-        find_or_add_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
-    if (!cell)
-        return;
-    jobq__activity_add(&buffer->activity, attempt, flags == IS_DONE,
-                       flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
     cell->counts[JOBQ_METRIC_DONE] += flags == IS_DONE;
     cell->counts[JOBQ_METRIC_FAILED] += (flags & IS_FAILURE) != 0;
     cell->counts[JOBQ_METRIC_CRASHED] += flags == IS_CRASH;
     cell->counts[JOBQ_METRIC_RELEASED] += flags == IS_RELEASE;
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (flags & IS_TIMEOUT) != 0;
-    /* A retry is counted when it has run, because a framework may fail a scheduled retry without
-     * running it (job/cause.c). */
-    cell->counts[JOBQ_METRIC_RETRIED] +=
-        attempt->counters.failures + attempt->counters.crashes > 0 &&
-        (flags & (IS_DONE | IS_FAILURE | IS_CRASH));
-    if (duration_us < 0)
+    cell->counts[JOBQ_METRIC_RETRIED] += is_retry && (flags & (IS_DONE | IS_FAILURE | IS_CRASH));
+}
+
+static void add_durations(jobq_metrics *cell, int64_t run_us, int64_t wait_us)
+{
+    cell->runs[histogram_bucket(run_us)]++;
+    cell->waits[histogram_bucket(wait_us)]++;
+    cell->run_sum_us += run_us;
+    cell->wait_sum_us += wait_us;
+}
+
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
+                                 jobq_outcome outcome, const jobq__disposition *disposition)
+{
+    const bool handler_ran = attempt->run_us >= 0;
+    const unsigned flags = classify_attempt(attempt, outcome, disposition);
+    jobq_metrics *cell;
+
+    if (!flags && !handler_ran)
         return;
-    cell->runs[histogram_bucket(duration_us)]++;
-    cell->waits[histogram_bucket(wait_ms * 1000)]++;
-    cell->run_sum_us += duration_us;
-    cell->wait_sum_us += wait_ms * 1000;
+    cell =
+        find_or_add_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
+    if (!cell)
+        return;
+
+    /* The statistics per job name distinguish only success and failure. */
+    jobq__activity_add(&buffer->activity, attempt, flags == IS_DONE,
+                       flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
+    add_counts(cell, attempt, flags);
+    if (handler_ran)
+        add_durations(cell, attempt->run_us, attempt->wait_ms * 1000);
 }
 
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
@@ -206,6 +230,9 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
     return ready_at_ms > 0 && ready_at_ms < now_ms ? now_ms - ready_at_ms : 0;
 }
 
+/* Records the backlog (waiting and reserved jobs) of each queue whose sample is due, and returns
+ * when to call again. So that the caller can do other work, this returns the current time
+ * after SAMPLING_MAX_MS or, with `one_step`, as soon as one queue has needed the store. */
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
                                       const jobq_slice *queues, size_t count, bool one_step)
 {
@@ -214,14 +241,12 @@ int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store 
 
     reset_after_fork(buffer);
     for (size_t i = 0; i < count; i++) {
-        const int64_t steps = buffer->activity.sample_steps;
+        const int64_t steps_before = buffer->activity.sample_steps;
         const int64_t due_ms =
             jobq__activity_sample_backlog(&buffer->activity, store, queues[i], now_ms);
+        const bool has_used_store = buffer->activity.sample_steps > steps_before;
 
-        /* sample_steps has grown if that call queried the store. Returning now_ms lets the caller
-         * do other work and then call again for the remaining queues. */
-        if (buffer->activity.sample_steps > steps &&
-            (one_step || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
+        if (has_used_store && (one_step || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
             return now_ms;
         next_ms = due_ms < next_ms ? due_ms : next_ms;
     }
@@ -248,8 +273,8 @@ bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
 }
 
 /* Maps a counter's stored number to its field, or to NULL beyond the last one. The order is: total
- * run time, total wait time, `counts`, and the two histograms. The four counters that almost every
- * job changes come first, so that they share one entry of the log. */
+ * run time, total wait time, `counts`, and the two histograms. The counters that almost every job
+ * changes come first, so that collect_entries puts them into one entry. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
 {
     enum { COUNTS = 2, RUNS = COUNTS + JOBQ_METRICS, WAITS = RUNS + JOBQ_RUN_BUCKETS };
@@ -263,25 +288,26 @@ int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
     return number < JOBQ__METRIC_COUNTERS ? &metrics->waits[number - WAITS] : NULL;
 }
 
-/* Appends the cell's entries for the activity log to `out`. An entry holds only JOBQ_ACTIVITY_SUMS
- * counters, so a cell is spread over several, which their labels number. */
+/* Appends the cell's entries for the activity log to `out`. An entry holds only four counters
+ * (JOBQ_ACTIVITY_SUMS), so the entry with label 0 gets counters 0 to 3, label 1 gets 4 to 7, and so
+ * on. The labels are in a static array because an entry only points to its label. */
 static void collect_entries(jobq__metrics_cell *cell, jobq__buf *out)
 {
     static const uint8_t labels[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};
     _Static_assert(sizeof(labels) * JOBQ_ACTIVITY_SUMS >= JOBQ__METRIC_COUNTERS, "too few labels");
 
-    for (size_t n = 0; n < sizeof(labels); n++) {
+    for (size_t label = 0; label < sizeof(labels); label++) {
         jobq_activity entry = {.kind = JOBQ_ACTIVITY_METRICS,
                                .queue = cell->queue,
-                               .label = {&labels[n], 1},
+                               .label = {&labels[label], 1},
                                .at_ms = cell->metrics.at_ms,
-                               .weight = 1,
+                               .weight = 1, /* towards the log's size limit */
                                .data = {"", 0}};
         bool is_empty = true;
 
         for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS; i++) {
             const int64_t *counter =
-                jobq__metrics_counter(&cell->metrics, n * JOBQ_ACTIVITY_SUMS + i);
+                jobq__metrics_counter(&cell->metrics, label * JOBQ_ACTIVITY_SUMS + i);
 
             entry.sums[i] = counter ? *counter : 0;
             is_empty = is_empty && entry.sums[i] == 0;
@@ -326,7 +352,8 @@ int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
     if (n == 0)
         return 0;
     rc = write_cells(store, buffer->cells, n);
-    /* If the write may have been applied, drop the counts rather than risk counting them twice. */
+    /* After a lost or garbled reply, the write may have been applied, and repeating it could count
+     * jobs twice. An unsupported write would never succeed. Other errors keep the cells. */
     if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
         drop_cells(buffer, n);
     return rc < 0 ? rc : jobq__activity_flush(&buffer->activity, store);

@@ -65,6 +65,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
+/* Returns the Worker, or NULL after throwing if it cannot be used. */
 php_jobq_worker *php_jobq_worker_get(zval *object)
 {
     php_jobq_worker *worker = php_jobq_worker_from(Z_OBJ_P(object));
@@ -72,6 +73,7 @@ php_jobq_worker *php_jobq_worker_get(zval *object)
         zend_throw_error(NULL, "the Worker's constructor was not called");
         return NULL;
     }
+    /* In an application's tests, every Queue is redirected to the current test's own Queue. */
     if (UNEXPECTED(php_jobq_queue_is_replaced(php_jobq_queue_from(Z_OBJ(worker->queue))))) {
         php_jobq_throw_logic(
             "this Worker is older than the test's queue, so it would use another store; "
@@ -88,8 +90,8 @@ static jobq_conf *worker_conf_of(HashTable *options, zval *output)
     if (php_jobq_output_read(options, output) == FAILURE) {
         return NULL;
     }
-    jobq_conf *conf =
-        php_jobq_conf_new(JOBQ_SCOPE_WORKER, options, Z_ISUNDEF_P(output) ? NULL : "output");
+    const char *skipped_option = Z_ISUNDEF_P(output) ? NULL : "output";
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_WORKER, options, skipped_option);
     if (!conf) {
         php_jobq_unset(output);
     }
@@ -109,8 +111,11 @@ ZEND_METHOD(JobQueue_Worker, __construct)
     if (worker->worker) {
         zend_throw_error(NULL, "the Worker is already constructed");
     }
+    if (EG(exception)) {
+        RETURN_THROWS();
+    }
 
-    jobq_conf *conf = EG(exception) ? NULL : worker_conf_of(options, &output);
+    jobq_conf *conf = worker_conf_of(options, &output);
     if (!conf) {
         RETURN_THROWS();
     }
@@ -134,8 +139,9 @@ static const zend_function *handler_method(const zend_class_entry *ce)
     return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
 }
 
-/* Returns the return type of a job class's handler method if it involves classes, so that results
- * need conversion. Otherwise, or if `ce` is NULL, returns an unset type. */
+/* Returns the return type of a job class's handler method if a stored result must be converted to
+ * it, as for "handle(): Invoice" or an array of such objects. Returns a zeroed struct for a plain
+ * type such as int, or if `ce` is NULL. */
 php_jobq_declared php_jobq_result_type(zend_class_entry *ce)
 {
     const php_jobq_declared out = php_jobq_return_type(ce ? handler_method(ce) : NULL, ce);
@@ -181,7 +187,8 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
     return !ce || check_methods(ce);
 }
 
-/* Registers a handler with the library and stores it under the same index. */
+/* Registers a handler with the library, and appends it to worker->handlers. The library identifies
+ * a job's handler by that position. `job_class` is NULL unless the class handles its own jobs. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
                                zval *callable, zend_class_entry *job_class, jobq_conf *conf)
 {
@@ -216,6 +223,17 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     return php_jobq_reject_generator(php_jobq_function_of(given));
 }
 
+/* These return the job name and the version in a class's #[AsJob]. */
+static zend_string *declared_name(php_jobq_as_job *attribute)
+{
+    return Z_STR_P(PHP_JOBQ_AS(attribute, NAME));
+}
+
+static zend_long declared_version(php_jobq_as_job *attribute)
+{
+    return Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION));
+}
+
 /* Returns the job class whose jobs handle($name, $handler) is for, or NULL. It finds SendMail both
  * in handle(SendMail::class, ...) and in handle('mail.send', fn (SendMail $mail) => ...), if
  * "mail.send" is the name in the class's #[AsJob]. */
@@ -237,28 +255,31 @@ static zend_class_entry *find_job_class(zend_string *name, zval *handler)
     if (!attribute) {
         return NULL;
     }
-    const zend_string *job_name = Z_STR_P(PHP_JOBQ_AS(attribute, NAME));
+    const zend_string *job_name = declared_name(attribute);
     return zend_string_equals(name, ce->name) || zend_string_equals(name, job_name) ? ce : NULL;
 }
 
-/* Registers a handler under the name, version, options and schedule in the #[AsJob] of `ce`.
- * `job_class` is also `ce` if the class handles its own jobs, and NULL if `callable` is a separate
- * handler. `overrides` may be NULL. */
+/* Registers a handler with the name, version, options, queue and schedule in the #[AsJob] of `ce`.
+ * `overrides` (may be NULL) replace the attribute's options. */
 static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *ce, zval *callable,
-                                     zend_class_entry *job_class, const jobq_conf *overrides)
+                                     bool handles_itself, const jobq_conf *overrides)
 {
     php_jobq_as_job *attribute = php_jobq_as_job_of(ce);
     jobq_conf *conf = php_jobq_as_job_options(attribute);
     if (conf && (!overrides || php_jobq_check(jobq_conf_merge(conf, overrides)) == SUCCESS)) {
-        add_handler(worker, Z_STR_P(PHP_JOBQ_AS(attribute, NAME)),
-                    Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)), callable, job_class, conf);
+        add_handler(worker, declared_name(attribute), declared_version(attribute), callable,
+                    handles_itself ? ce : NULL, conf);
     }
     jobq_conf_free(conf);
-    if (!EG(exception) && Z_TYPE_P(PHP_JOBQ_AS(attribute, QUEUE)) == IS_STRING) {
-        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(PHP_JOBQ_AS(attribute, QUEUE)));
+    if (EG(exception)) {
+        return FAILURE;
     }
-    return EG(exception) ? FAILURE
-                         : php_jobq_as_job_declare_schedule(worker->worker, ce, attribute);
+
+    const zval *queue = PHP_JOBQ_AS(attribute, QUEUE);
+    if (Z_TYPE_P(queue) == IS_STRING) { /* applies to the handler that was just added */
+        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(queue));
+    }
+    return php_jobq_as_job_declare_schedule(worker->worker, ce, attribute);
 }
 
 ZEND_METHOD(JobQueue_Worker, handle)
@@ -285,19 +306,24 @@ ZEND_METHOD(JobQueue_Worker, handle)
     }
 
     zend_class_entry *ce = find_job_class(name, handler);
-    jobq_conf *conf =
-        EG(exception) ? NULL : php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
-    php_jobq_as_job *attribute = ce ? php_jobq_as_job_of(ce) : NULL;
-    /* The attribute's options and schedule apply only to the version that it declares. */
-    const bool is_version_given = ZEND_NUM_ARGS() == 3;
-    if (conf && attribute &&
-        (!is_version_given || version == Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)))) {
-        add_class_handler(worker, ce, handler, NULL, conf);
-    } else if (conf) {
-        add_handler(worker, attribute ? Z_STR_P(PHP_JOBQ_AS(attribute, NAME)) : name, version,
-                    handler, NULL, conf);
+    if (EG(exception)) {
+        RETURN_THROWS();
+    }
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, /* except */ "failed");
+    if (!conf) {
+        RETURN_THROWS();
     }
 
+    php_jobq_as_job *attribute = ce ? php_jobq_as_job_of(ce) : NULL;
+    const bool is_version_given = ZEND_NUM_ARGS() == 3;
+    if (!attribute) {
+        add_handler(worker, name, version, handler, /* job_class */ NULL, conf);
+    } else if (is_version_given && version != declared_version(attribute)) {
+        /* The attribute's options and schedule apply only to the version that it declares. */
+        add_handler(worker, declared_name(attribute), version, handler, /* job_class */ NULL, conf);
+    } else {
+        add_class_handler(worker, ce, handler, /* handles_itself */ false, conf);
+    }
     jobq_conf_free(conf);
     if (EG(exception)) {
         RETURN_THROWS();
@@ -323,7 +349,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
     }
     zval name;
     ZVAL_STR(&name, ce->name);
-    return add_class_handler(worker, ce, &name, ce, NULL);
+    return add_class_handler(worker, ce, &name, /* handles_itself */ true, /* overrides */ NULL);
 }
 
 ZEND_METHOD(JobQueue_Worker, register)

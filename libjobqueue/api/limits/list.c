@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists limits together with how much of them is in use, and the pauses of jobs.
+ * Lists concurrency and rate limits with their current usage, and lists pauses. Every result is a
+ * jobq_limits list, in which a pause is also described by a jobq_limit. There are three sources:
  *
- * Both are stored as "rules". The limit of a single group has a key of its own, and a queue's other
- * rules are in one record, the "shared rules" (change.c). Pauses of whole queues and of workers are
- * kept apart from these, and are read with jobq__store_control.
+ * - The limit of one group (a label given at the push, such as "tenant-7") has its own key in the
+ *   queue's key-value data. There can be many, so they are read in pages.
+ * - One record per queue, the "shared rules", has the queue's other limits and the pauses of some
+ *   of its jobs. These select jobs by name, tag, argument or group, as in the prefix "tenant-*".
+ * - The pauses of whole queues and of workers are in one list for the whole store.
  *
- * A group is a label given at the push, such as "tenant-7". A rule for a prefix, such as
- * "tenant-*", applies to each matching group separately.
+ * The key-value data is read through a jobq__txn, which fetches all prefetched keys in one store
+ * call. It also remembers the first error, so the functions that take one return no error code.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -20,10 +23,13 @@
 #include "util/error.h"
 
 struct jobq_limits {
-    jobq__buf items; /* an array of jobq_limit */
-    jobq_batch strings;
-    bool lists_pauses; /* the items are pauses, which also use jobq_limit */
+    jobq__buf items;    /* an array of jobq_limit */
+    jobq_batch strings; /* owns the strings of the items */
 };
+
+typedef enum { LIST_LIMITS, LIST_JOB_PAUSES } list_kind;
+
+/* ---- limits, and pauses of jobs -------------------------------------------------------------- */
 
 /* Returns `name` followed by `suffix` as a string that the list owns. */
 static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name, const char *suffix)
@@ -63,8 +69,7 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-/* Adds one limit or pause. `usage` is NULL for a prefix or a pause, which have no counters. Jobs
- * that a limit has let through ("admitted") count as using it even before they start. */
+/* Adds one limit or pause. `usage` is NULL for a prefix or a pause, which have no counters. */
 static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
                      const jobq__usage *usage)
 {
@@ -84,6 +89,8 @@ static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule 
         .per_ms = rule->per_ms,
         .weight = rule->weight,
         .ordered = rule->ordered == JOBQ__ORDERED_UNSET ? -1 : rule->ordered == JOBQ__ORDERED_YES,
+        /* A job uses a limit as soon as it is let through ("admitted"), even before it starts. In a
+         * group that runs in order, a job also keeps its place while it waits for a retry. */
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
         .rate_used = usage ? usage->unstarted + usage->started : -1};
 
@@ -100,13 +107,18 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_stat
     if (!jobq__rule_is_empty(&rules.queue))
         add_rule(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage);
     for (const jobq__shared_rule *item = rules.items; item < rules.items + rules.count; item++) {
-        jobq__usage usage;
+        const bool is_pause = item->rule.paused_until_ms != 0;
 
-        if (item->rule.paused_until_ms)
+        if (is_pause)
             continue;
-        if (item->kind != JOBQ__BY_PREFIX)
-            usage = jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
-        add_rule(list, txn, item, item->kind != JOBQ__BY_PREFIX ? &usage : NULL);
+        if (item->kind == JOBQ__BY_PREFIX) { /* each matching group is counted separately */
+            add_rule(list, txn, item, NULL);
+        } else { /* a "selector": a job name, tag or argument */
+            const jobq__usage usage =
+                jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
+
+            add_rule(list, txn, item, &usage);
+        }
     }
 }
 
@@ -120,21 +132,23 @@ static void add_pauses(jobq_limits *list, jobq__txn *txn)
             add_rule(list, txn, &rules.items[i], NULL);
 }
 
-/* Adds one page of the limits for single groups. It starts after the group *after, or with the
- * queue's other limits if that is NULL. Sets *after for the next page, or to NULL at the end. */
-static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
+/* Adds the limits of one page of groups, starting after the group `after`. That is NULL for the
+ * first page, which also gets the shared rules. Returns `after` for the next page, or NULL. */
+static const char *add_page_of_limits(jobq_limits *list, jobq__txn *txn, const char *after)
 {
+    const char *last_group = after;
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__group_rule_key(txn, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
     jobq__queue_state state;
 
-    if (*after) /* the name with its NUL is the first key that sorts after it */
-        page.from = jobq__group_rule_key(txn, jobq__slice(*after, strlen(*after) + 1));
+    if (after) /* the name with its NUL is the first key that sorts after it */
+        page.from = jobq__group_rule_key(txn, jobq__slice(after, strlen(after) + 1));
     jobq__txn_prefetch_range(txn, &page);
     jobq__queue_state_prefetch(txn);
     jobq__queue_state_load(txn, &state);
-    if (!*after)
+    if (!after)
         add_shared_rules(list, txn, &state);
+
     for (size_t i = 0; i < page.count; i++)
         jobq__group_state_prefetch(txn, jobq__key_group(page.items[i].key));
     for (size_t i = 0; i < page.count; i++) {
@@ -142,17 +156,16 @@ static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
         const jobq__group_state group = jobq__group_state_load(txn, &state, name);
         jobq__rule rule;
 
-        *after = copy_name(list, txn, name, "");
+        last_group = copy_name(list, txn, name, "");
         if (jobq__rule_decode(page.items[i].value, &rule))
             add_rule(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage);
         else
-            add_unreadable(list, txn, *after);
+            add_unreadable(list, txn, last_group);
     }
-    if (!page.more)
-        *after = NULL;
+    return page.more ? last_group : NULL;
 }
 
-static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
+static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name, list_kind kind)
 {
     const char *after = NULL;
     int rc;
@@ -161,29 +174,31 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
         jobq__txn txn;
 
         jobq__txn_init(&txn, store, name);
-        if (list->lists_pauses)
-            add_pauses(list, &txn);
+        if (kind == LIST_JOB_PAUSES)
+            add_pauses(list, &txn); /* they are in one record, so the loop ends */
         else
-            add_page(list, &txn, &after);
+            after = add_page_of_limits(list, &txn, after);
         rc = list->items.failed ? jobq__error_nomem() : txn.error;
         jobq__txn_free(&txn);
     } while (rc == 0 && after);
     return rc;
 }
 
-static int add_all_queues(jobq_limits *list, jobq__store *store)
+static int add_all_queues(jobq_limits *list, jobq__store *store, list_kind kind)
 {
     jobq_batch queues = {0};
-    int rc = list->lists_pauses ? jobq__index_queues(store, JOBQ__KEY_SHARED_RULES, &queues)
-                                : jobq__store_queues(store, &queues);
+    /* Only a queue that has shared rules can have paused jobs. */
+    int rc = kind == LIST_JOB_PAUSES ? jobq__index_queues(store, JOBQ__KEY_SHARED_RULES, &queues)
+                                     : jobq__store_queues(store, &queues);
 
     for (const jobq_record *record = queues.first; rc == 0 && record; record = record->next)
-        rc = add_queue(list, store, record->queue);
+        rc = add_queue(list, store, record->queue, kind);
     jobq__batch_free(&queues);
     return rc;
 }
 
-static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses,
+/* Lists the queue `name`, or all queues if it is NULL. */
+static int list_rules(jobq_queue *queue, const char *name, size_t n, list_kind kind,
                       jobq_limits **limits_out)
 {
     jobq_limits *list;
@@ -196,9 +211,8 @@ static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses
     if (!list)
         return jobq__error_nomem();
 
-    list->lists_pauses = pauses;
-    rc = name ? add_queue(list, queue->store, jobq__slice(name, n))
-              : add_all_queues(list, queue->store);
+    rc = name ? add_queue(list, queue->store, jobq__slice(name, n), kind)
+              : add_all_queues(list, queue->store, kind);
     if (jobq__count_if_failed(queue, rc) < 0) {
         jobq_limits_free(list);
         return rc;
@@ -209,15 +223,42 @@ static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses
 
 int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits **limits_out)
 {
-    return list_rules(queue, name, n, /* pauses */ false, limits_out);
+    return list_rules(queue, name, n, LIST_LIMITS, limits_out);
 }
 
 int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits **pauses_out)
 {
-    return list_rules(queue, name, n, /* pauses */ true, pauses_out);
+    return list_rules(queue, name, n, LIST_JOB_PAUSES, pauses_out);
 }
 
-static int list_queue_or_worker_pauses(jobq_queue *queue, bool of_workers, jobq_limits **pauses_out)
+/* ---- pauses of whole queues and of workers --------------------------------------------------- */
+
+/* The store's list mixes pauses of queues with requests to pause or stop workers (core/pauses.h).
+ * Each of these two functions adds an entry of its own kind, and ignores any other. */
+
+static void add_if_queue_pause(jobq_limits *list, const jobq_pause *pause)
+{
+    const jobq_limit item = {.queue = pause->queue.p,
+                             .until_ms = pause->until_ms,
+                             .attribution = jobq__attribution_decode(pause->attribution)};
+
+    if (!jobq__pause_is_for_workers(pause))
+        jobq__buf_add(&list->items, &item, sizeof(item));
+}
+
+static void add_if_worker_pause(jobq_limits *list, const jobq_pause *pause)
+{
+    const jobq_limit item = {.worker = jobq__pause_target(pause, JOBQ__PAUSE_WORKER),
+                             .until_ms = pause->until_ms,
+                             .attribution = jobq__attribution_decode(pause->attribution)};
+
+    if (item.worker)
+        jobq__buf_add(&list->items, &item, sizeof(item));
+}
+
+static int list_queue_or_worker_pauses(jobq_queue *queue,
+                                       void (*add)(jobq_limits *, const jobq_pause *),
+                                       jobq_limits **pauses_out)
 {
     jobq_limits *list = jobq__zalloc(sizeof(*list));
     jobq_control control = {.action = JOBQ_CONTROL_READ};
@@ -229,13 +270,7 @@ static int list_queue_or_worker_pauses(jobq_queue *queue, bool of_workers, jobq_
     control.out = &list->strings;
     rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
     for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next) {
-        const jobq_limit item = {.queue = of_workers ? NULL : pause->queue.p,
-                                 .worker = jobq__pause_target(pause, JOBQ__PAUSE_WORKER),
-                                 .until_ms = pause->until_ms,
-                                 .attribution = jobq__attribution_decode(pause->attribution)};
-
-        if (of_workers ? item.worker != NULL : !jobq__pause_is_for_workers(pause))
-            jobq__buf_add(&list->items, &item, sizeof(item));
+        add(list, pause);
         rc = list->items.failed ? jobq__error_nomem() : 0;
     }
     if (rc < 0) {
@@ -248,13 +283,15 @@ static int list_queue_or_worker_pauses(jobq_queue *queue, bool of_workers, jobq_
 
 int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
 {
-    return list_queue_or_worker_pauses(queue, /* of_workers */ false, pauses_out);
+    return list_queue_or_worker_pauses(queue, add_if_queue_pause, pauses_out);
 }
 
 int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out)
 {
-    return list_queue_or_worker_pauses(queue, /* of_workers */ true, pauses_out);
+    return list_queue_or_worker_pauses(queue, add_if_worker_pause, pauses_out);
 }
+
+/* ---- reading a list -------------------------------------------------------------------------- */
 
 /* Returns the pause of the queue `name`, or else the pause of all queues, or else NULL. */
 const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name)

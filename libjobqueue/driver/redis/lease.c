@@ -17,7 +17,8 @@
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-/* Appends the tokens that belong to `queue` to the scratch buffer, as rescue.lua reads them. */
+/* Appends the tokens that belong to `queue` to the scratch buffer, each as
+ * "stream:entry id:delivery count ". A token has only a hash of its queue's name. */
 static void append_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
                           jobq_slice queue)
 {
@@ -33,8 +34,20 @@ static void append_tokens(rds_store *store, const jobq_lease_token *tokens, size
     }
 }
 
-/* Pipelines set_running.lua for each queue that has jobs of the running list, and returns the
- * number of scripts. *complete_out is true if the list is not empty and they cover all of it. */
+static size_t count_running_in_queue(const jobq_exchange *exchange, jobq_slice queue)
+{
+    const uint32_t hash = jobq__redis_queue_hash(queue);
+    size_t count = 0;
+
+    for (size_t i = 0; i < exchange->running_count; i++)
+        count += jobq__redis_token_parts(exchange->running[i]).queue_hash == hash;
+    return count;
+}
+
+/* Stores the running list as part of an exchange, the store call that sends the outcomes of jobs
+ * (`settle`) and fetches new jobs. Pipelines one script for each queue that has running jobs, and
+ * returns the number of scripts. *complete_out is false if the list is empty, or has a job whose
+ * queue this connection does not know. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
                                    bool *complete_out)
 {
@@ -43,19 +56,18 @@ size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchan
 
     for (size_t q = 0; q < queues->count && covered < exchange->running_count; q++) {
         const jobq_slice queue = queues->names[q];
-        const uint32_t hash = jobq__redis_queue_hash(queue);
-        const size_t before = covered;
+        const size_t running = count_running_in_queue(exchange, queue);
 
-        for (size_t i = 0; i < exchange->running_count; i++)
-            covered += jobq__redis_token_parts(exchange->running[i]).queue_hash == hash;
-        if (covered == before)
+        if (running == 0)
             continue;
+        covered += running;
         jobq__redis_begin_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, /* argc */ 2);
         jobq__redis_add_slice(&store->conn, exchange->worker);
         jobq__buf_reset(&store->scratch);
         append_tokens(store, exchange->running, exchange->running_count, queue);
         /* Jobs whose outcome is sent in this pipeline stay listed. The pipeline is not atomic, so
-         * this script may succeed although storing the outcome fails. */
+         * this script may succeed although storing the outcome fails. JOBQ_OP_REQUEUE gives a job
+         * back without counting an attempt, so such a job must not count as crashed. */
         for (size_t i = 0; i < exchange->settle_count; i++)
             if (exchange->settle[i].op != JOBQ_OP_REQUEUE)
                 append_tokens(store, &exchange->settle[i].token, 1, queue);
@@ -153,28 +165,28 @@ static void add_renew_script(const rds_visit *visit)
 /* Reads the replies of register_worker.lua and track_worker.lua. */
 static void read_registration_replies(rds_store *store, rds_reply **replies, void *context)
 {
+    enum { REGISTER_WORKER, TRACK_WORKER };
     const renewal_state *state = context;
-    rds_iter iter = {replies[0], 0};
+    rds_iter iter = {replies[REGISTER_WORKER], 0};
 
     state->renewal->now_ms = jobq__redis_next_bounded(&iter);
+    /* This number changes with every pause, resume, restart or cancel request. */
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
-    state->renewal->reserved = 0;
-    store->maintenance_overdue = replies[1]->integer != 0;
+    state->renewal->reserved = 0; /* read_renew_reply adds the jobs of each queue */
+    store->maintenance_overdue = replies[TRACK_WORKER]->integer != 0;
 }
 
-/* Reads the reply of renew.lua, which lists its four values. The first one, the time, is
- * skipped. */
+/* Reads one queue's reply of renew.lua. */
 static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;
-    rds_iter iter = {reply, 1};
+    rds_iter iter = {reply, 1}; /* skips the server's time */
     const int64_t reserved = jobq__redis_next_bounded(&iter);
     const bool had_expired = jobq__redis_next_int(&iter);
-    const bool has_lease = jobq__redis_next_int(&iter);
 
     state->renewal->reserved += reserved;
     state->expired |= had_expired;
-    return has_lease ? jobq__redis_track_queues(visit->store, visit->queues, visit->count) : 0;
+    return 0;
 }
 
 /* Extends the lease in every queue. Returns JOBQ_ELEASE if it had expired and jobs were lost. */
@@ -203,6 +215,7 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
     if (rc < 0)
         return rc;
 
+    /* Remember what Redis now has, so that later calls need not read or write it again. */
     worker->knows_all_queues = true;
     worker->stored_queue_count = queues->count;
     worker->lease_ms = renewal->lease_ms;
@@ -214,13 +227,13 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
 
 typedef struct {
     jobq_slice worker;
-    bool dry_run, has_jobs;
-    jobq_batch *out;
-} worker_query;
+    bool dry_run;
+    bool has_jobs; /* the result: the worker has reserved jobs in some queue */
+} deregistration;
 
 static void add_deregister_script(const rds_visit *visit)
 {
-    const worker_query *query = visit->context;
+    const deregistration *query = visit->context;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_DEREGISTER, /* argc */ 2);
     jobq__redis_add_slice(&visit->store->conn, query->worker);
@@ -229,7 +242,7 @@ static void add_deregister_script(const rds_visit *visit)
 
 static int read_deregister_reply(const rds_visit *visit, const rds_reply *reply)
 {
-    worker_query *query = visit->context;
+    deregistration *query = visit->context;
 
     query->has_jobs = query->has_jobs || reply->integer != 0;
     return 0;
@@ -242,7 +255,7 @@ static int delete_worker_keys(rds_store *store, jobq_slice worker)
     jobq__redis_add_slice(&store->conn, worker);
     add_worker_command(store, "DEL", ":worker:", worker, /* argc */ 1);
     add_worker_command(store, "DEL", ":worker_queues:", worker, /* argc */ 1);
-    jobq__redis_end_idle(store);
+    jobq__redis_end_idle(store); /* pushes must no longer try to wake this worker */
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
@@ -255,19 +268,20 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
                                         .read = read_deregister_reply,
                                         .idempotency = RDS_IDEMPOTENT};
     rds_store *store = handle;
-    worker_query query = {.worker = worker, .dry_run = true};
+    deregistration check = {.worker = worker, .dry_run = true};
+    deregistration removal = {.worker = worker};
     rds_worker *local = jobq__redis_local_worker(store, worker, /* create */ false);
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && !local)
         rc = load_worker_queues(store, worker);
-    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, queues, &query);
-    query.dry_run = false;
-    if (rc == 0 && !query.has_jobs)
-        rc = jobq__redis_visit_queues(store, &visitor, queues, &query);
-    if (rc < 0 || query.has_jobs)
+    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, queues, &check);
+    if (rc == 0 && !check.has_jobs)
+        rc = jobq__redis_visit_queues(store, &visitor, queues, &removal);
+    if (rc < 0 || check.has_jobs || removal.has_jobs)
         return rc;
+
     if (local) /* a later reservation starts a new lease */
         local->lease_ms = local->until_ms = 0;
     return delete_worker_keys(store, worker);
@@ -280,13 +294,13 @@ static bool is_idle(const jobq_watch *watch, jobq_slice queue)
     return i < watch->count && !watch->has_work[i];
 }
 
-/* Ends the lease in each queue in which `watch` found no work and the worker has no jobs. A worker
- * that serves many queues thus renews only the leases that it needs. */
+/* A worker that serves many queues asks which of them have work, and `watch` has the answer. This
+ * ends its lease in the other queues, unless it holds jobs there, so that it has fewer to renew. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {
     const rds_names *queues = &store->local.queues;
     bool *has_left = RDS_NEW_ARRAY(store, bool, queues->count);
-    rds_reply **has_jobs;
+    rds_reply **was_kept; /* one reply for each idle queue */
     size_t next_reply = 0;
     int rc;
 
@@ -299,15 +313,17 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
         jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, &queues->names[i], 1, /* argc */ 3);
         jobq__redis_add_slice(&store->conn, watch->worker);
         jobq__redis_add_int(&store->conn, /* dry run */ false);
-        jobq__redis_add_int(&store->conn, /* keep a lease whose expiry is unreported */ true);
+        /* Also keep an expired lease whose jobs were requeued, so that the next renewal can tell
+         * the worker that it has lost them. */
+        jobq__redis_add_int(&store->conn, true);
     }
-    rc = jobq__redis_flush(store, &has_jobs, RDS_IDEMPOTENT);
+    rc = jobq__redis_flush(store, &was_kept, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
 
     for (size_t i = 0; i < queues->count; i++)
         if (is_idle(watch, queues->names[i]))
-            has_left[i] = has_jobs[next_reply++]->integer == 0;
+            has_left[i] = was_kept[next_reply++]->integer == 0;
 
     /* This runs backwards, because the last queue takes the place of a removed one. */
     for (size_t i = queues->count; i-- > 0;) {
@@ -322,7 +338,13 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 
 /* ---- listing reserved jobs ------------------------------------------------------------------- */
 
-/* Adds the next job in the reply of list_reserved.lua to `out`. */
+typedef struct {
+    jobq_slice worker;
+    jobq_batch *out;
+} reserved_query;
+
+/* Adds the next job in the reply of list_reserved.lua to `out`, and rebuilds the token that the
+ * worker got when it reserved the job. The script's header lists the values. */
 static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
 {
     jobq_record *record = jobq_batch_add(out);
@@ -335,7 +357,7 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     id = jobq__redis_next_string(iter);
     token.flags = (uint8_t)(jobq__redis_next_int(iter) & RDS_JOB_FLAGS);
     token.flags |= jobq__redis_next_int(iter) ? RDS_HAS_METADATA : 0;
-    token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0;
+    token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0; /* from an expired worker */
     if (!record)
         return jobq__error_nomem();
 
@@ -345,14 +367,14 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     record->token = jobq__redis_token(&token);
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
-    record->priority = token.stream % RDS_PRIORITIES;
+    record->priority = token.stream % RDS_PRIORITIES; /* each priority has two streams */
     record->state = JOBQ_RESERVED;
     return record->id.p && record->queue.p ? 0 : jobq__error_nomem();
 }
 
 static void add_list_reserved_script(const rds_visit *visit)
 {
-    const worker_query *query = visit->context;
+    const reserved_query *query = visit->context;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_RESERVED, /* argc */ 1);
     jobq__redis_add_slice(&visit->store->conn, query->worker);
@@ -360,11 +382,9 @@ static void add_list_reserved_script(const rds_visit *visit)
 
 static int read_reserved_jobs(const rds_visit *visit, const rds_reply *reply)
 {
-    const worker_query *query = visit->context;
+    const reserved_query *query = visit->context;
     rds_iter iter = {reply, 0};
-    int rc = jobq__redis_has_next(&iter)
-                 ? jobq__redis_track_queues(visit->store, visit->queues, visit->count)
-                 : 0;
+    int rc = 0;
 
     while (jobq__redis_has_next(&iter) && rc == 0)
         rc = read_reserved_job(&iter, visit->queues[0], query->out);
@@ -377,7 +397,7 @@ int jobq__redis_list_reserved(void *handle, jobq_slice worker, jobq_batch *out)
                                         .read = read_reserved_jobs,
                                         .idempotency = RDS_IDEMPOTENT};
     rds_store *store = handle;
-    worker_query query = {.worker = worker, .out = out};
+    reserved_query query = {.worker = worker, .out = out};
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 

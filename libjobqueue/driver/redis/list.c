@@ -3,10 +3,15 @@
  * Finds and lists jobs without reserving them. scripts/includes/job_info.lua defines the reply
  * format. A cursor is the position of the last job returned.
  *
- * A page is the reply of one script call. Dead jobs can be listed across queues, which may take
- * several calls, whose pages are then merged newest first. A script scans only a limited number of
- * dead jobs. If it stops early, its page ends with a bare cursor, from which the next round trip
- * continues.
+ * A page is the reply of one script call. Most listings need one page, but dead jobs are special:
+ *
+ * - They can be listed across queues. One round trip then returns several pages (on a Cluster, one
+ *   per queue), which are merged newest first.
+ * - They can be filtered, and a script examines only a limited number of them. If it stops early,
+ *   its page ends with a cursor in place of a job, and another round trip continues from there.
+ *
+ * jobq__redis_visit_queues() makes one round trip. It calls add_script to pipeline each script, and
+ * then `read` with each reply.
  */
 #include <string.h>
 
@@ -31,21 +36,22 @@ static bool copy_details(const rds_details *details, jobq_batch *out, jobq_recor
     return jobq__batch_copy_slice(out, &record->error, details->error);
 }
 
-/* Replaces record->error, which holds the compressed error and history (details.c), with the
- * decoded error, and sets record->history. `history` has the entries that were added later. */
-static int read_details(jobq_slice history, jobq_batch *out, jobq_record *record)
+/* Sets the job's last error and its history of attempts. `compressed` has the error and the history
+ * up to that error (details.c), and `later_history` has the entries that were added since. */
+static int read_details(jobq_slice compressed, jobq_slice later_history, jobq_batch *out,
+                        jobq_record *record)
 {
     jobq__buf buffer = {0};
     rds_details details;
-    const bool ok = jobq__redis_read_details(record->error, history, &buffer, &details) == 0 &&
+    const bool ok = jobq__redis_read_details(compressed, later_history, &buffer, &details) == 0 &&
                     copy_details(&details, out, record);
 
     jobq__buf_free(&buffer);
     return ok ? 0 : jobq__error_nomem();
 }
 
-/* Copies a value that may be absent. The scripts send "" for an absent value, and otherwise put one
- * byte before it. */
+/* Copies a value that may be absent. The scripts send "" for an absent value, and otherwise "="
+ * followed by the value. */
 static int read_optional_string(jobq_slice string, jobq_batch *out, jobq_slice *to)
 {
     if (string.n == 0)
@@ -54,66 +60,87 @@ static int read_optional_string(jobq_slice string, jobq_batch *out, jobq_slice *
     return to->p ? 0 : jobq__error_nomem();
 }
 
-/* Adds the job that `reply` describes to `out`, and points *cursor to its position. */
+/* The values of a job's description that must still be copied or decoded. */
+typedef struct {
+    rds_stored_job stored;
+    jobq_slice cursor, id, queue, history;
+    jobq_slice worker; /* empty unless the job is reserved */
+    int64_t lease_expires_at;
+    /* For a dead job, its time of death. For a job that is blocked by a limit, whether it is ahead
+     * of the others that wait. */
+    int64_t state_value;
+    jobq_slice error, result; /* optional strings */
+    /* An optional string, which is present if the job has attachments (stored steps or signals). It
+     * is the key of the attachment that the job waits for, or empty. */
+    jobq_slice awaited;
+} job_info;
+
+/* Splits a job's description. Plain numbers go directly into `record`, and the rest is returned. */
+static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
+{
+    rds_iter iter = {reply, 0};
+    job_info info = {0};
+
+    info.cursor = jobq__redis_next_string(&iter);
+    record->state = (uint8_t)jobq__redis_next_int(&iter);
+    info.queue = jobq__redis_next_string(&iter);
+    info.id = jobq__redis_next_string(&iter);
+    info.stored.priority = (uint8_t)jobq__redis_next_int(&iter);
+    info.stored.entry = jobq__redis_next_string(&iter);
+    info.stored.deliveries = jobq__redis_next_int(&iter);
+    info.worker = jobq__redis_next_string(&iter);
+    info.lease_expires_at = jobq__redis_next_int(&iter);
+    info.stored.meta = jobq__redis_next_string(&iter);
+    record->reason = (uint8_t)jobq__redis_next_int(&iter);
+    info.state_value = jobq__redis_next_int(&iter);
+    info.stored.job = jobq__redis_next_string(&iter);
+    info.stored.rescue_counters = jobq__redis_next_string(&iter);
+    info.error = jobq__redis_next_string(&iter);
+    info.history = jobq__redis_next_string(&iter);
+    info.stored.cancel_request = jobq__redis_next_string(&iter);
+    record->keep_until_ms = jobq__redis_next_int(&iter);
+    info.result = jobq__redis_next_string(&iter);
+    record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
+    info.awaited = jobq__redis_next_string(&iter);
+    record->omitted_bytes = (uint32_t)jobq__redis_next_int(&iter);
+    info.stored.has_attachments = info.awaited.n > 0;
+    return info;
+}
+
+/* Adds the job that `reply` describes to `out`, and points *cursor to its position. With
+ * `keys_only`, the reply has no payload, error or history. */
 static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out,
                          jobq_slice *cursor)
 {
     jobq_record *record = jobq_batch_add(out);
-    rds_iter iter = {reply, 0};
-    rds_stored_job stored = {0};
-    jobq_slice id, queue, worker, error, history, result, awaited;
-    int64_t lease_expires_at, state_value;
-    uint8_t flags;
+    jobq_slice compressed_error = {0};
+    job_info info;
+    uint8_t unused_flags;
     int rc;
 
     if (!record)
         return jobq__error_nomem();
 
-    *cursor = jobq__redis_next_string(&iter);
-    record->state = (uint8_t)jobq__redis_next_int(&iter);
-    queue = jobq__redis_next_string(&iter);
-    id = jobq__redis_next_string(&iter);
-    stored.priority = (uint8_t)jobq__redis_next_int(&iter);
-    stored.entry = jobq__redis_next_string(&iter);
-    stored.deliveries = jobq__redis_next_int(&iter);
-    worker = jobq__redis_next_string(&iter);
-    lease_expires_at = jobq__redis_next_int(&iter);
-    stored.meta = jobq__redis_next_string(&iter);
-    record->reason = (uint8_t)jobq__redis_next_int(&iter);
-    state_value = jobq__redis_next_int(&iter);
-    stored.job = jobq__redis_next_string(&iter);
-    stored.rescue_counters = jobq__redis_next_string(&iter);
-    error = jobq__redis_next_string(&iter);
-    history = jobq__redis_next_string(&iter);
-    stored.cancel_request = jobq__redis_next_string(&iter);
-    record->keep_until_ms = jobq__redis_next_int(&iter);
-    result = jobq__redis_next_string(&iter);
-    record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
-    awaited = jobq__redis_next_string(&iter);
-    record->omitted_bytes = (uint32_t)jobq__redis_next_int(&iter);
-
-    /* `awaited` is present if values such as signals are attached to the job. After its one-byte
-     * prefix comes the key of the value that the job is waiting for, if any. */
-    stored.has_attachments = awaited.n > 0;
-    /* For a dead job, state_value is its time of death. For a job that is blocked by a limit, it
-     * says whether the job is ahead of the others that wait. */
-    record->goes_first = record->state == JOBQ_BLOCKED && state_value;
-    record->died_at_ms = record->state == JOBQ_DEAD ? state_value : 0;
-    record->id = jobq_batch_copy(out, id.p, id.n);
-    record->queue = jobq_batch_copy(out, queue.p, queue.n);
+    info = parse_job_info(reply, record);
+    *cursor = info.cursor;
+    record->goes_first = record->state == JOBQ_BLOCKED && info.state_value;
+    record->died_at_ms = record->state == JOBQ_DEAD ? info.state_value : 0;
+    record->id = jobq_batch_copy(out, info.id.p, info.id.n);
+    record->queue = jobq_batch_copy(out, info.queue.p, info.queue.n);
     if (!record->id.p || !record->queue.p)
         return jobq__error_nomem();
-    rc = jobq__redis_read_job(&stored, keys_only, out, record, &flags);
-    if (rc == 0 && worker.n) {
-        record->reserved_until_ms = lease_expires_at;
-        record->reserved_by = jobq_batch_copy(out, worker.p, worker.n);
+
+    rc = jobq__redis_read_job(&info.stored, keys_only, out, record, &unused_flags);
+    if (rc == 0 && info.worker.n) {
+        record->reserved_until_ms = info.lease_expires_at;
+        record->reserved_by = jobq_batch_copy(out, info.worker.p, info.worker.n);
         rc = record->reserved_by.p ? 0 : jobq__error_nomem();
     }
-    if (rc == 0 && awaited.n > 1)
-        rc = read_optional_string(awaited, out, &record->awaited);
-    rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
-    rc = rc ? rc : read_optional_string(error, out, &record->error);
-    return rc ? rc : read_details(history, out, record);
+    if (rc == 0 && info.awaited.n > strlen("="))
+        rc = read_optional_string(info.awaited, out, &record->awaited);
+    rc = rc ? rc : read_optional_string(info.result, out, &record->stored_result);
+    rc = rc ? rc : read_optional_string(info.error, out, &compressed_error);
+    return rc ? rc : read_details(compressed_error, info.history, out, record);
 }
 
 /* ---- find ------------------------------------------------------------------------------------ */
@@ -147,6 +174,8 @@ static int read_find(const rds_visit *visit, const rds_reply *reply)
     return read_job_info(reply->item[0], /* keys_only */ false, state->out, &cursor);
 }
 
+/* Reads one job. If no queue is given, the queues that may have the id are looked up first.
+ * `omits_large` leaves out a large payload or result. */
 int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
                      jobq_batch *out)
 {
@@ -154,12 +183,12 @@ int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_la
         .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
     find_state state = {
         .id = id, .out = out, .omits_large = omits_large, .searches_all_queues = !queue.p};
-    rds_routes routes = {.queues = {&queue, 1}};
+    rds_routes candidates = {.queues = {&queue, 1}};
     int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && !queue.p)
-        rc = jobq__redis_find_queues(store, &id, 1, &routes);
-    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &routes.queues, &state);
+        rc = jobq__redis_find_queues(store, &id, 1, &candidates);
+    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &candidates.queues, &state);
     return rc || state.found ? rc : jobq__error_job_not_found(id);
 }
 
@@ -253,7 +282,8 @@ static jobq_slice next_cursor(const list_state *state, size_t page)
                                     : jobq__redis_next_string(&iter);
 }
 
-/* Orders "time.id" cursors by descending time, then by descending id. */
+/* Orders "time.id" cursors by descending time, then by descending id. A time with more digits is
+ * later, and times of equal length can be compared as text. */
 static bool sorts_before(jobq_slice a, jobq_slice b)
 {
     const char *dot_a = memchr(a.p, '.', a.n), *dot_b = memchr(b.p, '.', b.n);
@@ -282,7 +312,8 @@ static int page_with_next_job(const list_state *state)
     return best;
 }
 
-/* Adds a job to the result, and advances the cursors. */
+/* Adds a job to the result, and copies its cursor: to state->after for the next round trip, and to
+ * params->last and the job's record for the caller. */
 static int output_job(rds_store *store, list_state *state, const rds_reply *info)
 {
     jobq_list_params *params = state->params;
@@ -339,7 +370,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
 
     while (rc == 0 && !state.scan_complete && !state.more) {
         state.page_count = 0;
-        /* One extra job shows whether another page follows. */
+        /* One extra job shows whether the listing continues beyond the limit. */
         state.page_size = params->limit - state.returned + 1;
         rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
         rc = rc ? rc : merge_pages(store, &state);

@@ -21,10 +21,13 @@
  *
  * A step can have an undo, a function that reverses it, such as a refund for a charge. The undo is
  * "pending" from the step's start. If the job gives up (see jobq_job_give_up) or is cancelled, its
- * pending undos run, newest first and one per run. Each such run replays the stored steps until it
- * reaches that step, and runs the undo in its place. After the last undo, the job is dead. If the
- * handler instead catches the failure of a step's function and goes on, the next run undoes only
- * that step, and the job continues.
+ * pending undos run, newest first and one per run. For example, after "reserve" and "charge":
+ *
+ *     next run   "reserve" is DONE, and "charge" is UNDO: the handler refunds the charge
+ *     last run   "reserve" is UNDO: the handler cancels the reservation, and the job is dead
+ *
+ * If "charge" fails and the handler catches the failure, only "charge" is undone, in the next run.
+ * The job then continues.
  *
  * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
  * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
@@ -66,11 +69,12 @@ typedef struct {
     jobq_step_state state;
     size_t handle; /* identifies a running step to the functions below */
     jobq_step_value value;
-    const char *error_class, *error_message; /* a child job's class is why it is dead */
-    const char *child_id;                    /* NULL unless this is the outcome of a child job */
+    /* For a failed child job, the class is its reason of death, such as "cancelled". */
+    const char *error_class, *error_message;
+    const char *child_id; /* NULL unless this is the outcome of a child job */
     /* Where the step's function threw, or NULL. `error_where` includes the step's name. */
     const char *error_where, *error_trace;
-    int64_t failures;       /* of a function, since its last checkpoint */
+    int64_t failures;       /* failed tries of the function since its last checkpoint */
     jobq_step_value result; /* UNDO: the result of the step's function, if that was stored */
 } jobq_step;
 
@@ -104,8 +108,8 @@ JOBQ_API int jobq_job_step_begin_with_undo(jobq_job *job, const char *name,
  * step runs again after it has been undone. Makes no store call. @since 0.1 */
 JOBQ_API int jobq_job_step_key(const jobq_job *job, const jobq_step *step,
                                char key_out[JOBQ_STEP_KEY_SIZE]);
-/* Stores the cursor from which a RUNNING step continues in a later run. The step becomes SUSPENDED
- * if the worker is stopping. @since 0.1 */
+/* Stores the position from which a RUNNING step continues in a later run, such as the last row that
+ * it has exported. The step becomes SUSPENDED if the worker is stopping. @since 0.1 */
 JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
 /* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
 JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
@@ -121,9 +125,10 @@ JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_ste
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
 JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,
                             jobq_step *step_out);
-/* Takes the oldest unused signal that has one of the names: DONE with its value, TIMED_OUT or
- * SUSPENDED. If it is DONE, *index_out (optional) is the index of its name. The first name is also
- * the step's. The timeout (-1 = none) counts from when the first run reached it. @since 0.1 */
+/* Waits for a signal with one of the names, and consumes the oldest. The step is named names[0]. It
+ * is SUSPENDED, TIMED_OUT, or DONE with the signal's value. If it is DONE, *index_out (optional) is
+ * the signal's position in `names`. The timeout (-1 = none) counts from when a run first reached
+ * this step. @since 0.1 */
 JOBQ_API int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
                                    int64_t timeout_ms, jobq_step *step_out, size_t *index_out);
 
@@ -131,12 +136,13 @@ JOBQ_API int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size
 typedef struct {
     jobq_message *const *messages;
     size_t count;
-    /* Any bytes that identify the child jobs, to detect that a later run passes others. May be
-     * NULL. */
+    /* Bytes that identify the child jobs, such as the keys of the application's array of them, or
+     * NULL. Every run must pass the same bytes, because results are matched by position. */
     const void *keys;
     size_t keys_size;
     int64_t timeout_ms; /* from when the first run reached the step; -1 = none */
-    /* The call can also be UNDO, once all child jobs have ended and if one of them succeeded. */
+    /* The step has an undo, which runs only after all child jobs have ended, and only if at least
+     * one has succeeded. */
     bool has_undo;
     const jobq_conf *undo_options; /* as in jobq_job_step_begin; may be NULL */
 } jobq_call;
@@ -157,13 +163,13 @@ JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 /* Returns false if no earlier run has stored a step. Makes no store call. @since 0.1 */
 JOBQ_API bool jobq_job_may_have_steps(const jobq_job *job);
 
-/* These tell the library which failures a handler with concurrent branches has caught. That matters
- * to a retry of the job, which runs a failed step again only if its failure was not caught.
+/* When a dead job is retried, a failed step runs again only if the handler had not caught its
+ * failure. Normally, the library assumes that a failure was caught if another step begins after it.
  *
- * Normally, a failure counts as caught as soon as the handler begins a new step. With concurrent
- * branches, that step may belong to another branch. Such a handler therefore calls
- * jobq_job_steps_set_concurrent before its steps, and jobq_job_step_caught for each FAILED or
- * TIMED_OUT step that it has caught. Both make no store call, and may be repeated. @since 0.1 */
+ * That is wrong for a handler that books a flight and a hotel concurrently: a step for the hotel
+ * says nothing about a failure of the flight. Such a handler calls jobq_job_steps_set_concurrent
+ * before its steps, and jobq_job_step_caught for each FAILED or TIMED_OUT step that it has caught.
+ * Both make no store call, and may be repeated. @since 0.1 */
 JOBQ_API void jobq_job_steps_set_concurrent(jobq_job *job);
 JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
 
@@ -172,23 +178,25 @@ JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
 /* Marks a point of no return: the steps that have begun so far are never undone. This is a step
  * named "commit", which is DONE, SUSPENDED or SKIPPED. @since 0.1 */
 JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
-/* Says that the handler gives up: it is about to fail the job, or has not caught the failure of a
- * step, wait or call. If the job is then settled so that it would be dead, its pending undos run
- * first. Makes no store call. @since 0.1 */
+/* Call this before settling a job whose handler has failed it on purpose, or has not caught the
+ * failure of a step. If the outcome would make the job dead, its pending undos then run first.
+ * Makes no store call. @since 0.1 */
 JOBQ_API void jobq_job_give_up(jobq_job *job);
-/* Like jobq_job_give_up, for a framework that must not report the failure before the undos have
- * run. If some are pending, this suspends the job, keeps the error of jobq_job_set_error as the
- * cause, and returns 1. Otherwise, and if the job is being undone already, it returns 0 or an error
- * code. `outcome` sets the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE.
- * @since 0.1 */
+/* Gives up and suspends the job, so that its undos run before a framework reports the failure.
+ * First set the error with jobq_job_set_error. The job fails with that error after the undos.
+ * `outcome` is JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE.
+ *
+ * Returns 1 if it has suspended the job, or an error code. Returns 0 and does nothing if no undo is
+ * pending, the run has ended, or the job is already being undone. @since 0.1 */
 JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
 /* Returns 1 if this run only serves to undo the job, 0 if not, or an error code. @since 0.1 */
 JOBQ_API int jobq_job_is_undoing(jobq_job *job);
 
 /* Why a job with undos must fail. The strings are borrowed until it is settled, and never NULL. */
 typedef struct {
-    bool is_undone; /* all undos have run, and the error is the one that caused them */
-    /* The job has been dead before: when its undos were requested, or at some time since. */
+    bool is_undone; /* all undos have run; the error below says why the job was undone */
+    /* The job was cancelled when it was already dead, or was retried after an undo had failed. A
+     * framework has then reported its failure before, and should not report it again. */
     bool was_dead;
     const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
     const char *error_class, *message, *trace;
@@ -198,12 +206,14 @@ typedef struct {
  * returned, or a step has ended the run. It returns 1 and fills *end_out in these cases:
  *
  *     the last undo has run
- *     an undo has failed for good, or the run did not reach it
- *     the handler has returned before reaching a step whose undo is pending
+ *     an undo has failed and will not be retried
+ *     the handler has not reached a step whose undo is pending, as after a change of its code
  *
- * The job then no longer counts as suspended, and becomes dead with that error however it is
- * settled. Otherwise the function returns 0 or an error code. If a step whose failure was caught
- * has yet to be undone, it also suspends the job, so that the next run does that.
+ * The job then no longer counts as suspended, and becomes dead with the error in *end_out however
+ * it is settled. Otherwise the function returns 0 or an error code.
+ *
+ * If the handler has caught the failure of a step that has yet to be undone, this function suspends
+ * the job, so that the next run can undo the step.
  *
  * The call may be repeated, and makes no store call for a job without steps. @since 0.1 */
 JOBQ_API int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out);
@@ -223,9 +233,11 @@ JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *na
                                jobq_step_value value, const char *key);
 
 /* Retries a dead job so that `step` runs again, along with the steps that began after it had ended.
- * `n` must be 1. If several steps have the name, add a number: "send #2" is the second. If `step`
- * is NULL, this is jobq_queue_retry_dead_ids. Returns JOBQ_EINVAL if the job has no such step.
- * @since 0.1 */
+ * If several steps have the name, add a number: "send #2" is the second.
+ *
+ * The other parameters and the result are those of jobq_queue_retry_dead_ids, which is all that
+ * runs if `step` is NULL. With a step, `ids` must have exactly one id. Returns JOBQ_EINVAL if the
+ * job has no such step. @since 0.1 */
 JOBQ_API int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                             const char *step, unsigned flags, int *results);
 
@@ -244,10 +256,12 @@ typedef struct {
     const char *name;
     int64_t occurrence;
     jobq_step_kind kind;
-    jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
+    /* The state is SUSPENDED while the job waits for this step. The value of a call is the list of
+     * its child jobs' results. */
+    jobq_step step;
     int64_t started_at_ms, ended_at_ms;
     int64_t due_at_ms;     /* when a sleep ends, a wait times out or a function is retried */
-    const char *flow_id;   /* the flow whose members are a call's child jobs, or NULL */
+    const char *flow_id;   /* of a call: the id of the batch of its child jobs, or NULL */
     const char *signals;   /* of a wait: the names it awaits, joined by ", ", or the one it took */
     bool has_pending_undo; /* its undo has neither succeeded nor been ended by a commit */
     char key[JOBQ_STEP_KEY_SIZE]; /* the idempotency key of a function or undo, or "" */

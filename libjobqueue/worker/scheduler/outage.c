@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks store outages. The scheduler's modules report the results of their store calls here. A
- * failure is logged, counted and emitted as the event store.error, and delays further calls by a
- * backoff. policy.c stops the worker after max_reserve_failures failures in a row.
+ * Tracks a worker's outages, of which there are two kinds:
  *
- * The last function logs outages of the application, in which its listeners keep failing so that no
- * job can start (common/loop_events.c).
+ * - The store fails. The scheduler's modules report the result of each store call here. A failure
+ *   is logged, counted and emitted as the event store.error, and delays further calls by a backoff.
+ * - The application cannot start jobs, for example because its own database is down.
+ *
+ * policy.c decides when the worker retries or stops, from what this file writes to
+ * scheduler->input. For example, it stops the worker after max_reserve_failures failures in a row.
+ * scheduler->outage has the remaining state, which policy.c does not need.
  */
 #include "worker/scheduler/outage.h"
 
@@ -17,11 +20,20 @@
 
 enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
 
+/* ---- outages of the store -------------------------------------------------------------------- */
+
+/* Makes policy.c stop the worker, by lowering the limit of failures to their current number. */
+static void give_up(jobq__policy_input *input)
+{
+    input->limits.max_reserve_failures = input->outage.failures;
+}
+
 /* Makes the worker stop if the last error is fatal, such as failed authentication or a missing
  * database.
  * - A worker that has never connected stops at once, as misconfigured.
  * - Otherwise a failover may be the cause, so the worker stops only when all errors have been fatal
- *   for a whole lease period. It exits with 1, because a new process may have a new password. */
+ *   for a whole lease period. It exits with 1 so that it is restarted, because a new process may
+ *   read a new password. */
 static void stop_on_fatal_error(jobq__scheduler *scheduler)
 {
     jobq__outage *outage = scheduler->outage;
@@ -30,13 +42,13 @@ static void stop_on_fatal_error(jobq__scheduler *scheduler)
     /* The period starts with the outage, and again with each error that is not fatal. */
     if (!is_fatal || scheduler->input.outage.failures == 1)
         outage->fatal_since_ms = scheduler->now_ms;
-    if (is_fatal && !outage->ever_connected)
-        outage->exit_code = JOBQ__EXIT_BAD_CONFIGURATION;
-    else if (scheduler->now_ms - outage->fatal_since_ms < scheduler->input.lease_ms)
-        return;
 
-    /* Lowering the limit to the current count makes policy.c stop the worker. */
-    scheduler->input.limits.max_reserve_failures = scheduler->input.outage.failures;
+    if (is_fatal && !outage->ever_connected) {
+        outage->exit_code = JOBQ__EXIT_BAD_CONFIGURATION;
+        give_up(&scheduler->input);
+    } else if (scheduler->now_ms - outage->fatal_since_ms >= scheduler->input.lease_ms) {
+        give_up(&scheduler->input);
+    }
 }
 
 static void emit_store_error(jobq__scheduler *scheduler)
@@ -47,8 +59,6 @@ static void emit_store_error(jobq__scheduler *scheduler)
         {.key = "failures", .number = (double)input->outage.failures},
         {.key = "retry", .number = (double)(input->outage.retry_at_ms - scheduler->now_ms) / 1000}};
 
-    if (input->outage.failures == 1)
-        scheduler->outage->since_ms = scheduler->now_ms;
     jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data,
                           JOBQ_ARRAY_LENGTH(data));
 }
@@ -57,10 +67,12 @@ static void emit_store_error(jobq__scheduler *scheduler)
 static void log_failure(jobq__scheduler *scheduler)
 {
     const char *message = jobq_error_message(jobq_error_last());
+    const bool is_unlogged_outage =
+        scheduler->input.outage.failures > 1 && !scheduler->outage->logged;
+    const bool is_misconfigured = scheduler->outage->exit_code == JOBQ__EXIT_BAD_CONFIGURATION;
 
     if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
-        (scheduler->input.outage.failures > 1 && !scheduler->outage->logged) ||
-        scheduler->outage->exit_code == JOBQ__EXIT_BAD_CONFIGURATION) {
+        is_unlogged_outage || is_misconfigured) {
         jobq__logger_error(scheduler->logger, "store call failed: %s", message);
         scheduler->outage->logged = true;
     }
@@ -93,6 +105,16 @@ static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
     return jobq__max(delay_ms - call_ms, MIN_RETRY_MS);
 }
 
+/* To "rescue" is to requeue the jobs of a worker whose lease has expired (core/rescue.h). In an
+ * outage, healthy workers cannot renew their leases either, so this worker rescues nothing for a
+ * lease period. If it was waiting to rescue jobs, it no longer polls or delays its exit. */
+static void suspend_rescues(jobq__scheduler *scheduler)
+{
+    jobq__rescue_record_failure(&scheduler->worker->queue->rescue, scheduler->input.lease_ms);
+    scheduler->input.outage.rescue_deferred = false;
+    scheduler->input.limits.rescue_delays_exit = false;
+}
+
 int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
 {
     const int64_t call_started_ms = scheduler->now_ms;
@@ -102,15 +124,17 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     input->outage.failures++;
     input->outage.retry_at_ms =
         scheduler->now_ms + retry_delay_ms(input, scheduler->now_ms - call_started_ms);
-    /* Other workers may be unable to renew their leases too, so this one must not requeue
-     * ("rescue") their jobs for a while. */
-    jobq__rescue_record_failure(&scheduler->worker->queue->rescue, input->lease_ms);
-    input->outage.rescue_deferred = input->limits.rescue_delays_exit = false;
+    if (input->outage.failures == 1)
+        scheduler->outage->since_ms = scheduler->now_ms;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
+    /* heartbeat.c sets this flag afterwards if nothing but lease renewals has failed. */
     scheduler->outage->renewals_only = false;
-    jobq__scheduler_request_fetch(scheduler); /* the queues may no longer be empty */
+
+    suspend_rescues(scheduler);
+    jobq__scheduler_request_fetch(scheduler); /* jobs may arrive unnoticed during the outage */
     jobq__error_save(&scheduler->outage->last_error);
     stop_on_fatal_error(scheduler);
+
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     emit_store_error(scheduler);
     log_failure(scheduler);
@@ -142,7 +166,7 @@ void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
     jobq__outage_record_contact(scheduler, store_ms);
     report_recovery(scheduler);
     scheduler->input.outage.failures = 0;
-    scheduler->input.outage.renewable = false;
+    scheduler->input.outage.renewable = false; /* exempted lease renewals from the backoff */
     scheduler->outage->ever_connected = true;
     /* Revert what stop_on_fatal_error may have changed. */
     scheduler->outage->exit_code = 1;
@@ -155,18 +179,26 @@ bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler)
            scheduler->now_ms < scheduler->input.outage.retry_at_ms;
 }
 
-/* Returns whether the application has an outage, and logs its start and end. */
+/* ---- outages of the application -------------------------------------------------------------- */
+
+/* Returns the time from which policy.c waits one lease period before it stops the worker, or 0 if
+ * the application is healthy. Each store failure restarts the wait: the application may use the
+ * same database server as the store, and restarting the worker would not repair that server. */
+static int64_t cannot_start_since_ms(const jobq__scheduler *scheduler)
+{
+    const int64_t since_ms = atomic_load(&scheduler->control_block->app_outage.since_ms);
+
+    return since_ms ? jobq__max(since_ms, scheduler->outage->last_failure_ms) : 0;
+}
+
+/* Returns whether the application has an outage, and logs its start and end. The processes that
+ * run jobs report the outage in the control block, in shared memory (common/loop_events.c). */
 bool jobq__outage_check_application(jobq__scheduler *scheduler)
 {
     jobq__control_block *block = scheduler->control_block;
     jobq__outage *outage = scheduler->outage;
-    const int64_t since_ms = atomic_load(&block->app_outage.since_ms);
 
-    /* policy.c stops the worker one lease period after this time. Each store failure restarts the
-     * period, because the application may be failing on the same server, and a new worker would not
-     * repair that. */
-    scheduler->input.limits.cannot_start_since_ms =
-        since_ms && outage->last_failure_ms > since_ms ? outage->last_failure_ms : since_ms;
+    scheduler->input.limits.cannot_start_since_ms = cannot_start_since_ms(scheduler);
     if (atomic_exchange(&block->app_outage.unlogged, 0)) {
         jobq__logger_error(scheduler->logger, "cannot start jobs, retrying: %s",
                            block->app_outage.cause);
@@ -174,6 +206,7 @@ bool jobq__outage_check_application(jobq__scheduler *scheduler)
     }
     if (atomic_load(&block->app_outage.since_ms))
         return true;
+
     if (outage->app_since_ms)
         jobq__logger_note(scheduler->logger, "recovered after %.1f s; starting jobs again",
                           (double)(scheduler->now_ms - outage->app_since_ms) / 1000);

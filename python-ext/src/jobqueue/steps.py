@@ -20,6 +20,9 @@ A step with a function has three stages:
 
 The _prepare_*() methods return the blocking write as a function, which async code runs in a thread.
 Sleeps, waits for signals and calls of child jobs use _Wait. The public methods are in StepMethods.
+
+An async handler can run steps concurrently, as in gather(book_flight(job), book_hotel(job)). Each
+of its asyncio tasks is called a branch (_branches.py).
 """
 from __future__ import annotations
 
@@ -262,7 +265,11 @@ def with_branches(handler: Callable[..., Any]) -> Callable[[Job, Any], Any]:
 
 
 async def _wait_before_raising(job: Job, error: BaseException) -> None:
-    """Holds back a step's exception until it can no longer cut off concurrent steps or an undo."""
+    """Waits until a step's exception may be raised.
+
+    If the flight's step raised at once, gather() would end the run before the hotel's step had
+    stored its result or, in a job that is being undone, before its undo had been reached.
+    """
     run = _Run.of(job)
     with suppress(RuntimeError):  # the job has ended
         # This also waits for the calls that concurrent tasks have already queued in the thread.
@@ -271,8 +278,12 @@ async def _wait_before_raising(job: Job, error: BaseException) -> None:
     await run.branches.delay_in_step(job, error)
 
 
-def _begin(job: Job, begin: Callable[..., R], *args: Any) -> R:
-    """Makes the native call that begins a step of any kind."""
+def _begin_in_branch(job: Job, begin: Callable[..., R], *args: Any) -> R:
+    """Returns begin(*args), the C library's call that begins a step of any kind.
+
+    An asyncio task that gets this far has caught the failures of its earlier steps, which is
+    recorded first.
+    """
     _Run.of(job).branches.begin_step(job)
     return begin(*args)
 
@@ -329,20 +340,26 @@ class Step(Generic[C]):
         function: StepFunction | None,
         undo: Undo | None,
         is_async: bool,
+        decode_children: Callable[[Any], Any] | None = None,
     ) -> None:
-        """`function` is None for a call of child jobs, which needs a Step only for its undo."""
+        """A call of child jobs needs a Step only for its undo. It passes no `function`, but
+        `decode_children`, which turns the outcomes of the child jobs into Step.result.
+        """
         self.name, self.key, self.result, self.cursor = name, "", None, None
         self._job, self._options, self._handle = job, options, -1
-        self._function: Any = function  # replaced by the undo if that runs
+        self._function = function
+        self._is_undoing = False
         self._result_conversion: Any = function and function.result_conversion()
         self._decode_result: Callable[[Any], Any] = (
-            self._result_conversion and self._result_conversion.decode
+            decode_children or self._result_conversion.decode
         )
+
         self._undo = None
         if undo is not None:
             args, kwargs = (function.args, function.kwargs) if function else ((), {})
             self._undo = StepFunction(name, undo, args, kwargs, Step)
             self._undo.prepare_as_undo(function, may_be_async=is_async)
+
         self._timeout = _in_seconds(options.get("timeout")) or None
         # _aexecute() times an async step itself, and cancels only that step. The worker's timeout
         # would also end concurrent steps, so it is set later, as a fallback.
@@ -360,9 +377,13 @@ class Step(Generic[C]):
         """checkpoint() for asyncio."""
         await _Run.of(self._job).in_thread(self._prepare_checkpoint(cursor))
 
+    def _function_or_undo(self) -> StepFunction:
+        return cast(StepFunction, self._undo if self._is_undoing else self._function)
+
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
         _check_no_transaction(self.name, "cannot store a checkpoint")
-        store = self._prepare_store(self._job._step_checkpoint, self._function.cursor, cursor)
+        conversion = self._function_or_undo().cursor
+        store = self._prepare_store(self._job._step_checkpoint, conversion, cursor)
 
         def call() -> None:
             store()
@@ -371,8 +392,11 @@ class Step(Generic[C]):
         return call
 
     def _begin(self) -> _Outcome:
-        job, undoable = self._job, self if self._undo else None
-        fields = _begin(job, job._step_begin, self.name, self._options, undoable)
+        job = self._job
+        # The C library only needs to know whether there is an undo. Django's immediate backend,
+        # which imitates the library, keeps the Step in order to run the undo itself.
+        undoable = self if self._undo else None
+        fields = _begin_in_branch(job, job._step_begin, self.name, self._options, undoable)
         return _outcome_or_suspend(self.name, fields)
 
     @contextmanager
@@ -380,13 +404,16 @@ class Step(Generic[C]):
         """Loads this Step's attributes from `begun`, and yields the function or undo to call."""
         self._handle, self.key = begun.handle, begun.key
         if begun.state == "undo":
-            self._function = self._undo
-        if conversion := self._function.cursor:  # set only if the function takes the Step
+            self._is_undoing = True
+        function = self._function_or_undo()
+        if conversion := function.cursor:  # set only if the function takes the Step
             self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
+
+        # The function may not begin steps, so the asyncio tasks that it creates are not branches.
         token, branch_token = _enclosing.set(self), current_branch.set(None)
         try:
-            yield self._function
+            yield function
         finally:
             _enclosing.reset(token)
             current_branch.reset(branch_token)
@@ -394,17 +421,17 @@ class Step(Generic[C]):
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         """Returns a function that stores the step as done, with its result if that is possible."""
         _check_no_transaction(self.name, "cannot store its result")
-        if self._function is self._undo:
+        if self._is_undoing:
             return lambda: _outcome_or_suspend(self.name, self._job._step_done(self._handle, None))
         try:
             store = self._prepare_store(self._job._step_done, self._result_conversion, result)
-        except InvalidStepValue as error:
+        except InvalidStepValue as error:  # the result cannot be converted
             return functools.partial(self._store_without_result, error)
 
         def call() -> _Outcome:
             try:
                 return store()
-            except InvalidStepValue as error:
+            except InvalidStepValue as error:  # the library rejects it, for example as too large
                 return self._store_without_result(error)
 
         return call
@@ -422,30 +449,37 @@ class Step(Generic[C]):
             raise error
         if Transactions.active and not is_loop_running():
             Transactions.active.roll_back_failed_step()
+
         job, options = self._job, self._options
         if isinstance(error, RetryAfter):
             options = {**options, "backoff": error.seconds}
-        texts, is_final = tuple(map(_c_string, describe_error(error))), not may_retry(job, error)
-        if timed_out:  # the first text is the error's class
+        texts = tuple(map(_c_string, describe_error(error)))  # class, message, location, trace
+        is_final = not may_retry(job, error)
+        if timed_out:
             texts, is_final = (b"timed_out", *texts[1:]), False
 
         def store() -> _Outcome:
             try:
                 fields = job._step_failed(self._handle, texts, _code_of(error), is_final, options)
-            except (LeaseLost, RuntimeError):  # the attempt was interrupted or has its outcome
+            except (LeaseLost, RuntimeError):  # the job was interrupted or has already ended
                 raise error from error.__cause__
             if _Outcome(*fields).state == "suspended":
-                _Run.of(job).retried_error = error
-                if self._function is self._undo:
-                    _Run.of(job).has_failed_undo = True
-                else:
-                    log_failed_attempt(job, "suspended", error)
+                self._note_retry(error)
             # The library also suspends the job after the step's last try. The handler then gets
             # StepFailed in a fresh run, in which it can compensate.
             return _outcome_or_suspend(self.name, ("suspended",) if job.is_suspended() else fields)
 
         context = contextvars.copy_context()  # log handlers such as Sentry's read it
         return lambda: context.run(store)
+
+    def _note_retry(self, error: Exception) -> None:
+        """Keeps the error of a try that will be repeated, for the code that ends the run."""
+        run = _Run.of(self._job)
+        run.retried_error = error
+        if self._is_undoing:
+            run.has_failed_undo = True
+        else:
+            log_failed_attempt(self._job, "suspended", error)
 
     def _result_of(self, outcome: _Outcome) -> Any:
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
@@ -464,6 +498,7 @@ class Step(Generic[C]):
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
         """Encodes a result or cursor now, and returns a function that passes it to write()."""
         with self._as_invalid_step_value(Exception):  # a class's own conversion may raise anything
+            # Later runs get the stored value, so a tuple, for example, must not become a list.
             context = contextvars.copy_context()
             context.run(keeps_types.set, True)
             stored = context.run(conversion.encode, value)
@@ -543,16 +578,21 @@ async def _concurrent_step(job: Job) -> AsyncIterator[_Run]:
 
 
 class _Wait(NamedTuple):
-    """A sleep, wait or call. `begin` blocks, and `finish` interprets its result."""
+    """A step that suspends the job: a sleep, a wait for a signal, or a call of child jobs.
+
+    `begin` makes the blocking call of the C library. `finish` turns the reply into the step's
+    result, or raises. `undoable` is set only for a call of child jobs that has an undo, which runs
+    between the two if the reply asks for it.
+    """
 
     job: Job
     name: str
     begin: Callable[[], Any]
     finish: Callable[[Any], Any]
-    undoable: Step[Any] | None = None  # of a call with an undo, whose `begin` returns an _Outcome
+    undoable: Step[Any] | None = None
 
     def run(self) -> Any:
-        begun = _begin(self.job, self.begin)
+        begun = _begin_in_branch(self.job, self.begin)
         return self.finish(_execute(self.undoable, begun) if self.undoable else begun)
 
     async def arun(self) -> Any:
@@ -564,7 +604,7 @@ class _Wait(NamedTuple):
             # _reject_wait() raises and makes the job fail permanently.
             if is_concurrent and self.job.is_suspended() and not self.job.is_undoing():
                 self.job._reject_wait(self.name)
-            return _begin(self.job, self.begin)
+            return _begin_in_branch(self.job, self.begin)
 
         run.waits += 1
         try:
@@ -575,8 +615,8 @@ class _Wait(NamedTuple):
             return self.finish(begun)
         except (Suspended, StepError) as error:
             await _wait_before_raising(self.job, error)
-            # This empty call lets a queued begin() of another wait reach _reject_wait() before the
-            # run ends.
+            # In gather(asleep(...), asleep(...)), the second begin() may still be queued in the
+            # thread. Waiting for an empty call behind it lets it be rejected before the run ends.
             await run.in_thread(lambda: None)
             raise
         finally:
@@ -661,6 +701,27 @@ def _child_failed(name: str, messages: dict[Any, Any], outcome: _Outcome) -> Chi
     return error
 
 
+def _messages_by_key(children: Any) -> dict[Any, Any]:
+    """Returns the (name, payload, options) of each child job, by dict key or list position."""
+    if isinstance(children, str):
+        raise TypeError("children: expected a list or dict of jobs, got str")
+    items = children.items() if isinstance(children, Mapping) else enumerate(children)
+    return {
+        key: child if isinstance(child, tuple) else _child_message(child) for key, child in items
+    }
+
+
+def _sorted_by_key(messages: dict[Any, Any]) -> dict[Any, Any]:
+    """Gives child jobs the same order in every run, because the library matches them by position.
+
+    A dict that is built from a query may have another order in the next run.
+    """
+    try:
+        return {key: messages[key] for key in sorted(messages)}
+    except TypeError:  # keys that cannot be compared keep their order
+        return messages
+
+
 def _call(
     owner: Any, name: str, children: Any, undo: Any, is_async: bool = False, is_single: bool = False
 ) -> _Wait:
@@ -669,36 +730,29 @@ def _call(
     Its result is a list or dict, like `children`, or with `is_single` the only child's result.
     """
     job, options = _check_may_begin(owner, name, "within", *(_FUNCTION_OPTIONS if undo else ()))
-    if isinstance(children, str):
-        raise TypeError("children: expected a list or dict of jobs, got str")
     is_mapping = isinstance(children, Mapping)
-    messages = {
-        key: child if isinstance(child, tuple) else _child_message(child)
-        for key, child in (children.items() if is_mapping else enumerate(children))
-    }
-
-    # The library matches the children of different runs by position. They are sorted by key,
-    # because a dict that is built from a query may have another order in the next run.
-    keys = list(messages)
-    with suppress(TypeError):  # keys that cannot be compared keep their order
-        messages = {key: messages[key] for key in sorted(keys)}
+    in_given_order = _messages_by_key(children)
+    messages = _sorted_by_key(in_given_order)
 
     def decode(outcomes: list[_Outcome]) -> Any:
         results = _child_results(messages, outcomes)
-        return results[0] if is_single else {key: results[key] for key in keys if key in results}
+        if is_single:
+            return results[0]
+        return {key: results[key] for key in in_given_order if key in results}
 
     prepared = tuple(messages.values())
     # The library compares these bytes to detect that an earlier run had other keys.
     identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     options = dict(options)
     within = _not_negative(options.pop("within", None))
-    step: Step[Any] = Step(job, name, options, None, undo, is_async)
-    step._decode_result = decode
+    step: Step[Any] = Step(job, name, options, None, undo, is_async, decode_children=decode)
     undoable = step if undo else None
 
     def begin() -> _Outcome:
-        fields, each = job._call(name, prepared, identity, within, step._options, undoable)
-        outcomes = [_Outcome(*child) for child in each]
+        fields, fields_of_children = job._call(
+            name, prepared, identity, within, step._options, undoable
+        )
+        outcomes = [_Outcome(*child) for child in fields_of_children]
         return _outcome_or_suspend(name, fields)._replace(has_result=True, result=outcomes)
 
     def finish(outcome: _Outcome) -> Any:
@@ -842,13 +896,15 @@ class StepMethods:
         It is itself a step, named "commit", and can raise Suspended.
         """
         job, _ = _check_may_begin(self, "commit")
-        _outcome_or_suspend("commit", _begin(job, job._commit))
+        _outcome_or_suspend("commit", _begin_in_branch(job, job._commit))
 
     async def acommit(self) -> None:
         """commit() for asyncio. It also applies to the steps of concurrent tasks."""
         job, _ = _check_may_begin(self, "commit")
         async with _concurrent_step(job) as run:
-            _outcome_or_suspend("commit", await run.in_thread(lambda: _begin(job, job._commit)))
+            _outcome_or_suspend(
+                "commit", await run.in_thread(lambda: _begin_in_branch(job, job._commit))
+            )
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
         """Suspends the job until `seconds` (or a timedelta) after a run first reached this step.
@@ -1012,6 +1068,8 @@ class StepMethods:
 
 
 class _Using(StepMethods):
+    """The result of using(): a job, and the options for the steps that are begun through it."""
+
     def __init__(self, job: Any, options: dict[str, Any]) -> None:
         self.job, self.options = job, options
 

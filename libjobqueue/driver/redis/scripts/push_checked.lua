@@ -1,10 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores a batch of jobs, checking for each its id, guard, unique key and the capacity, in this
--- order. All guards are evaluated before anything is stored.
+-- Stores a batch of jobs. A job is rejected by the first of these checks that it fails:
 --
--- If another job owns the unique key, the push is rejected, unless it asks to replace that job's
--- payload and due time (debouncing); see replace().
+--   1. Its id must be unused.
+--   2. Its guard, an optional Lua condition from the application, must be true. All guards run
+--      before anything is stored.
+--   3. No other job may own its unique key, unless the push asks to replace that job (debouncing).
+--   4. Its queue must have room.
+--
+-- For example, an application pushes "reindex product 7" after every edit, and asks to replace. If
+-- the earlier job still waits, it gets the new payload and due time. If it is already running, the
+-- new job becomes its "successor", which waits for the key. Further pushes replace the successor.
 --
 --   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
 --   ARGV[1]    1 if the client has registered the queue in the store-wide list, which this script
@@ -19,14 +25,6 @@
 --   - the index of the item (from 0)
 --   - the result (RDS_PUSH_* in ../constants.h)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
---
--- Terms:
---   guard        the application's Lua condition for storing a job
---   successor    a job that waits for another job to release its unique key
---   record       a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs
---                are stream entries
---   attachments  values stored with a job, such as saved step results and signals
---   admission    flags that say how a job counts against concurrency and rate limits, or 0
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -50,9 +48,13 @@ if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities')
     return nil
 end
 
--- Returns the job with another id, marked as custom so that it is checked for duplicates. An
--- encoded job has a fixed-size prefix, which starts with format, flags and id length, and then the
--- id.
+-- The next two functions edit an encoded job, which has this layout (includes/job.lua):
+--
+--   prefix | id | name | unique key | group | deduplication window (optional) | header | body
+--
+-- The prefix has a fixed size. Its first three bytes are the format, the flags and the id's length.
+
+-- Returns the job with another id, marked as custom so that it is checked for duplicates.
 local function with_id(job, id)
     local format, flags, id_size = job:byte(1, 3)
     flags = has_custom_id(job) and flags or flags + RDS_CUSTOM_ID
@@ -84,7 +86,7 @@ local function capped_due_time(item, now, enqueued_at)
     return math.max(now, math.min(requested_due_time(item, now), latest))
 end
 
--- Stores the item as the successor for its unique key. Returns the same as replace().
+-- Stores the item as the successor for its unique key. Returns RDS_PUSH_* and the job's id.
 local function add_successor(item, now)
     if not ensure_stream_and_check_room(item) then
         return RDS_PUSH_QUEUE_FULL
@@ -96,7 +98,8 @@ local function add_successor(item, now)
     return RDS_PUSH_REPLACED, item.id
 end
 
--- Returns the job, metadata and admission flags of a stream entry, unless it is reserved or gone.
+-- Reads a job from its stream. Returns the job, its metadata and its admission flags (how it counts
+-- against concurrency and rate limits), or nil if a worker has reserved it or it is gone.
 local function read_ready(queue, location)
     local priority, entry_id = split_location(location)
     local stream = queue .. ':p' .. priority
@@ -116,6 +119,9 @@ end
 -- the id of the job that will run, or nil if the owner has already finished.
 local function replace(item, owner)
     local queue, now = item.queue, current_time()
+
+    -- Find the job to replace. A ready or reserved job is in a stream. A job in any other state is
+    -- a "record" in the hash :jobs.
     local successor = call('HGET', queue .. ':successor', item.unique_key)
     local successor_record = successor and read_record(queue, successor)
     local id = successor_record and successor or owner
@@ -131,20 +137,24 @@ local function replace(item, owner)
     elseif location then
         old_job, meta, admission = read_ready(queue, location)
     end
-    -- An owner that is reserved or has attachments may have done part of its work, so the item runs
-    -- after it instead. An owner that was deleted manually is treated like a reserved one.
+
+    -- An owner that may have done part of its work is not replaced; the item runs after it. Such an
+    -- owner is reserved (old_job is nil), or has attachments, such as the results of its steps.
+    -- old_job is also nil if someone has deleted the owner from Redis by hand.
     if not old_job or (id == owner and call('EXISTS', attachments_key(queue, id)) == 1) then
         return add_successor(item, now)
     end
 
+    -- Build the new job, and discard what the old job's attempts have left behind.
     local due_at = capped_due_time(item, now, meta.enqueued_at)
     local job = with_id(inherit_retention(old_job, item.job), id)
-    journal_change(queue, old_job, admission, 0) -- the old job stops counting against limits
+    journal_change(queue, old_job, admission, 0) -- frees the old job's place under its limits
     reset_attempts(meta, now, due_at)
     call('ZREM', queue .. ':retrying', id)
-    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
+    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id) -- its progress or result
     delete_attachments(queue, id)
 
+    -- Store the new job in place of the old one.
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)
         return RDS_PUSH_REPLACED, id
@@ -162,8 +172,8 @@ local function replace(item, owner)
     return RDS_PUSH_REPLACED, id
 end
 
--- Stores an item if possible. `rejection` is its result from step 1, if any. Returns the result
--- and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
+-- Stores an item if possible. `rejection` is its result from step 1 below, if any. Returns the
+-- result and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
 local function push_item(item, rejection)
     if has_duplicate_id(item) then
         return RDS_PUSH_ID_EXISTS
@@ -178,6 +188,7 @@ local function push_item(item, rejection)
         if result then
             return result, id
         end
+        -- The owner has finished, so the item is stored as a new job.
     end
     if not ensure_stream_and_check_room(item) then
         return RDS_PUSH_QUEUE_FULL
@@ -187,15 +198,16 @@ local function push_item(item, rejection)
 end
 
 -- Step 1: run the guards. `rejections` maps the index of each item that fails here to its result.
-local rejections, arg = {}, first_item_arg + RDS_ITEM_ARGS * item_count
-while ARGV[arg] do
-    local index, source, arg_count = tonumber(ARGV[arg]), ARGV[arg + 1], tonumber(ARGV[arg + 2])
+local rejections, guard_start = {}, first_item_arg + RDS_ITEM_ARGS * item_count
+while ARGV[guard_start] do
+    local index, source, arg_count =
+        tonumber(ARGV[guard_start]), ARGV[guard_start + 1], tonumber(ARGV[guard_start + 2])
     local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
     if has_duplicate_id(item) then
         -- The guard is skipped, so the item must stay rejected even if its id is free by step 2.
         rejections[index] = RDS_PUSH_ID_EXISTS
     else
-        local args = {unpack(ARGV, arg + 3, arg + 2 + arg_count)}
+        local args = {unpack(ARGV, guard_start + 3, guard_start + 2 + arg_count)}
         local ok, value = run_user_script('guard', source, item.queue, args)
         if not ok then
             return value -- an error reply
@@ -203,7 +215,7 @@ while ARGV[arg] do
             rejections[index] = RDS_PUSH_GUARD_FALSE
         end
     end
-    arg = arg + 3 + arg_count
+    guard_start = guard_start + 3 + arg_count
 end
 
 -- Step 2: store the jobs.

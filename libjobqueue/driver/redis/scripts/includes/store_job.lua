@@ -1,8 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores a job in a given state. `encoded_meta` and `job` are in their stored formats. Ready jobs
--- are appended to a stream; delayed, blocked, done and dead jobs are records in the hash :jobs. A
--- location is "priority:entry id", the position of a job in the queue's streams.
+-- Stores a job in a given state. `job` is what was pushed, and `encoded_meta` is what changes
+-- between attempts; both are binary strings. `queue` is the start of the names of these keys:
+--
+--   :p0, :p1, ...      a stream of ready jobs for each priority
+--   :priorities        a string with one digit for each of those streams that exists
+--   :ids               a hash from the id of a job in a stream to its location, "priority:entry id"
+--   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
+--   :delayed           a sorted set of ids by due time
+--   :next_due          a copy of the earliest due time
+--   :dead, :cancelled  sorted sets of ids by time of death
+--   :done, :expiry     sorted sets of ids by time of deletion; :expiry also has dead jobs
+--   :retrying          a sorted set of the ids of jobs that are being retried after a failure
 --
 -- A job that has a group, such as a customer, does not become ready directly. It is blocked until
 -- the group's concurrency and rate limits allow it to run (includes/blocked.lua).
@@ -16,8 +25,8 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Stores which streams a queue has, one digit each, and adds the queue to the store-wide list of
--- queues. On a Cluster the client has done the latter.
+-- Sets :priorities, and adds the queue to the store-wide list of queues. On a Cluster a script
+-- cannot reach that list, so the client has already added the queue.
 local function register_with_priorities(queue, digits)
     call('SET', queue .. ':priorities', digits)
     if not IS_CLUSTER then
@@ -41,7 +50,8 @@ local function ensure_stream(queue, priority)
     end
 end
 
--- Appends a job, and any further fields, to an existing stream. Returns the job's location.
+-- Appends a job to an existing stream as the field 'j', and returns its location. `...` are further
+-- fields and values, such as 'm' and the metadata.
 local function append_entry(queue, priority, job, ...)
     local entry_id = call('XADD', queue .. ':p' .. priority, '*', 'j', job, ...)
     if #job > RDS_LARGE_JOB_SIZE then
@@ -100,7 +110,7 @@ local has_promoted = {} -- by queue
 
 -- Makes the delayed jobs that are due ready, once per script. Call this before another job becomes
 -- ready: a stream can only be appended to, so the jobs that came due earlier must enter it first.
--- The limit keeps a script from blocking the server for long.
+-- At most RDS_BATCH jobs are moved, so that the script does not block the server for long.
 local function promote_earlier_jobs(queue)
     if has_promoted[queue] then
         return
@@ -119,29 +129,35 @@ local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
 end
 
 -- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
--- each key with one command. A job may be in a batch only once. `fields` has the HSET arguments for
--- :jobs, and the last five lists have the ZADD arguments for the sorted sets of those names.
+-- each key with one command. A job may be in a batch only once.
 local function new_record_batch()
     return {
-        ids = {}, finished_ids = {}, fields = {},
+        ids = {}, -- of all jobs
+        finished_ids = {}, -- of the done and dead jobs
+        fields = {}, -- the HSET arguments for :jobs
+        -- The ZADD arguments for the sorted sets of these names:
         delayed = {}, done = {}, dead = {}, cancelled = {}, expiry = {},
     }
 end
 
--- `...` are the arguments of encode_record(): metadata, priority, state, reason, time and job.
+-- `...` are the arguments of encode_record(): metadata, priority, state, reason of death, time (of
+-- death or deletion) and job. The reason and the time are 0 where they do not apply.
 local function add_record(batch, id, ...)
     batch.ids[#batch.ids + 1] = id
     append_pair(batch.fields, id, encode_record(...))
 end
 
--- Adds a job to the arguments of a ZADD, and keeps the lowest score in `members.lowest`. The last
--- formatted score is cached, because formatting is slow and consecutive jobs usually share a time.
-local function add_member(members, time, id)
-    if time ~= members.last_time then
-        members.last_time, members.last_score = time, string.format('%.0f', time)
-        members.lowest = math.min(members.lowest or time, time)
+-- Appends a score (`time`) and an id to a list of ZADD arguments. The list also has named fields:
+--
+--   lowest                 the earliest time, or nil while the list is empty
+--   last_time, last_score  the previous time, as a number and as text; formatting is slow, and
+--                          consecutive jobs usually share a time
+local function add_member(zadd_args, time, id)
+    if time ~= zadd_args.last_time then
+        zadd_args.last_time, zadd_args.last_score = time, string.format('%.0f', time)
+        zadd_args.lowest = math.min(zadd_args.lowest or time, time)
     end
-    append_pair(members, members.last_score, id)
+    append_pair(zadd_args, zadd_args.last_score, id)
 end
 
 local function add_delayed(batch, id, priority, encoded_meta, job, due_at)
@@ -166,9 +182,9 @@ local function add_dead(batch, id, priority, encoded_meta, job, reason, now, ret
     end
 end
 
--- If `due_at` is earlier than all delayed jobs, tells those who wait for the first one: pushes
--- (which read :next_due), maintenance and an idle worker. Call this before adding the job to
--- :delayed.
+-- Call this before adding a job to :delayed. If the job will be the first to come due, this moves
+-- :next_due and the queue's next maintenance to `due_at`, and makes an idle worker recompute how
+-- long it may sleep.
 local function announce_due_time(queue, due_at)
     if due_at < (lowest_score(queue .. ':delayed') or NEVER) then
         call('SET', queue .. ':next_due', due_at)
@@ -177,31 +193,34 @@ local function announce_due_time(queue, due_at)
     end
 end
 
+-- Writes the records of a batch, and adds them to the sorted sets of their states.
 local function store_records(queue, batch)
     call_in_chunks('HSET', queue .. ':jobs', batch.fields)
-    call_in_chunks('HDEL', queue .. ':ids', batch.ids)
+    call_in_chunks('HDEL', queue .. ':ids', batch.ids) -- a record has no location in a stream
+
     if batch.delayed.lowest then
         announce_due_time(queue, batch.delayed.lowest)
         call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
     end
 
     call_in_chunks('ZREM', queue .. ':retrying', batch.finished_ids)
-    for _, index in ipairs({'dead', 'cancelled'}) do
-        call_in_chunks('ZADD', queue .. ':' .. index, batch[index])
-        for i = 2, #batch[index], 2 do
-            -- Let clients find the dead job by its id, even if another program wrote it. The ids
-            -- are at the even positions of the list.
-            add_route(queue, batch[index][i])
+    for _, set_name in ipairs({'dead', 'cancelled'}) do
+        call_in_chunks('ZADD', queue .. ':' .. set_name, batch[set_name])
+        for i = 2, #batch[set_name], 2 do -- the list is score, id, score, id, ...
+            -- A route maps an id to its queue. A job that another program wrote into the stream has
+            -- no route yet, and an operator needs one to retry or delete the job by its id.
+            add_route(queue, batch[set_name][i])
         end
     end
+
     if batch.expiry.lowest then
         call_in_chunks('ZADD', queue .. ':done', batch.done)
         call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)
-        schedule_maintenance(queue, batch.expiry.lowest)
+        schedule_maintenance(queue, batch.expiry.lowest) -- which deletes the expired jobs
     end
 end
 
--- Stores one record, which the caller must then index. `...` are the arguments of encode_record().
+-- Stores one record, without adding it to a sorted set. `...` are as for add_record().
 local function store_record(queue, id, ...)
     call('HSET', queue .. ':jobs', id, encode_record(...))
     call('HDEL', queue .. ':ids', id)
@@ -214,7 +233,7 @@ local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
 end
 
 -- A successor is a job that waits for a running job to release its unique key. It is stored as a
--- delayed job that never becomes due.
+-- delayed job that never becomes due, with the marker IS_SUCCESSOR in place of the record's time.
 local function store_successor(queue, id, priority, encoded_meta, job)
     store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, IS_SUCCESSOR, job)
     call('ZADD', queue .. ':delayed', NEVER, id)
