@@ -169,7 +169,8 @@ static const jobq__command commands[] = {
                    "deletes their child jobs and results, and runs no callback.",
         .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = action_exit_codes,
+        .exit_codes = "0 success, 1 some jobs were skipped or not found, or no job matched "
+"(except with --older-than, and in an erasure)",
         .run = jobq__cmd_forget,
     },
     {

@@ -127,7 +127,7 @@ create_dead_jobs() {
     push a --queue=other --id=waiting
     run_jobqueue 0 forget --queue=q1 --name=job-d1 --dry-run
     assert_stdout '1 would be forgotten'
-    run_jobqueue 1 forget --older-than=3600 --json
+    run_jobqueue 0 forget --older-than=3600 --json
     assert_stdout '{"forgotten":0,"skipped":0,"unknown":0,"dry_run":false}'
     run_jobqueue 0 queue:flush --queue=q1 --name=job-d1
     assert_stdout '1 forgotten'
@@ -141,13 +141,14 @@ create_dead_jobs() {
 @test "forget --older-than deletes dead jobs by age and queue" {
     push a --tries=1
     run_worker false
-    run_jobqueue 1 forget --older-than=3600
+    run_jobqueue 0 forget --older-than=3600
     assert_stdout '0 forgotten'
-    run_jobqueue 1 forget --older-than=0 --queue=other
+    run_jobqueue 0 forget --older-than=0 --queue=other
     assert_stdout '0 forgotten'
     run_jobqueue 0 forget --older-than=0 --dry-run --json
     assert_stdout '{"forgotten":1,"skipped":0,"unknown":0,"dry_run":true}'
-    run_jobqueue 1 queue:prune-failed # keeps 24 hours, as in Laravel
+    run_jobqueue 0 queue:prune-failed # keeps 24 hours, as in Laravel
+    assert_stdout '0 forgotten'
     run_jobqueue 0 queue:prune-failed --hours=0
     assert_stdout '1 forgotten'
 }
@@ -167,6 +168,6 @@ is_pruned() {
 
     push a --id=retained
     run_worker true --keep-done=3600
-    run_jobqueue 1 forget --older-than=0
+    run_jobqueue 0 forget --older-than=0
     assert_job retained '"state":"done"'
 }

@@ -154,7 +154,7 @@ check_control() {
     assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
-    run_jobqueue 1 forget --queue="$QUEUE" --older-than=3600
+    run_jobqueue 0 forget --queue="$QUEUE" --older-than=3600
     assert_stdout '0 forgotten'
     run_jobqueue 0 forget --queue="$QUEUE" --older-than=0 --reason=cancelled
     assert_stdout '1 forgotten'

@@ -197,6 +197,16 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
     jobq_workers_free(workers);
 }
 
+/* Matching no job usually means a mistyped filter, and is a failure. But scripts repeat two kinds
+ * of deletion, which must succeed when nothing is left: "forget --older-than", and the erasure of a
+ * person's data, which is "forget --state=any" with a tag, argument, group or search. */
+static bool may_match_nothing(const jobq__cli *cli, const jobq_action *action)
+{
+    const bool deletes_by_age = action->kind == JOBQ_ACTION_DELETE && cli->parsed.has_min_age;
+
+    return deletes_by_age || jobq__action_is_erasure(action, &cli->parsed.filter);
+}
+
 static int run_action(jobq__cli *cli, const action_command *command)
 {
     const jobq__cli_args *parsed = &cli->parsed;
@@ -229,11 +239,7 @@ static int run_action(jobq__cli *cli, const action_command *command)
 
     if (action.skipped || unknown.jobs || unknown.flows || cli->store_missing)
         return JOBQ__EXIT_FAILED;
-    /* Matching no job is a failure, except for an erasure of a person's data: "forget --state=any"
-     * with a tag, argument, group or search. A script repeats that until it succeeds, so it must
-     * succeed when nothing is left. */
-    return action.affected || jobq__action_is_erasure(&action, &parsed->filter) ? JOBQ__EXIT_OK
-                                                                                : JOBQ__EXIT_FAILED;
+    return action.affected || may_match_nothing(cli, &action) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
 /* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
