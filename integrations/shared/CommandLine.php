@@ -86,7 +86,9 @@ final class CommandLine
     {
         $words = self::withoutFirst($this->command(), $this->words);
         $implied = str_ends_with($this->command(), 'listen') ? ['--reload'] : [];
-        $argv = [$this->program, $this->frameworkName(), ...$implied, ...$this->frameworkOptions, ...$words];
+        // The frameworks' workers take the connection or transport as an argument.
+        $store = (array) $this->storeName();
+        $argv = [$this->program, $this->frameworkName(), ...$store, ...$implied, ...$this->frameworkOptions, ...$words];
         $input = new ArgvInput($argv);
         $input->setInteractive($this->input->isInteractive());
 
@@ -141,11 +143,13 @@ final class CommandLine
         $words = [];
         while ($tokens && $tokens[0] !== '--') {
             $token = array_shift($tokens);
-            if (in_array($token, [$this->storeOption, '--env', '-e'], true)) {
+            if ($token === $this->storeOption) {
+                array_shift($tokens); // storeName() reads the value from the input.
+            } elseif (in_array($token, ['--env', '-e'], true)) {
                 array_push($this->frameworkOptions, $token, (string) array_shift($tokens));
             } elseif ($this->isFrameworkOption($token)) {
                 $this->frameworkOptions[] = $token;
-            } else {
+            } elseif (!str_starts_with($token, "$this->storeOption=")) {
                 $words[] = $token;
             }
         }
@@ -156,9 +160,7 @@ final class CommandLine
 
     private function isFrameworkOption(string $token): bool
     {
-        return isset(self::RENAMED_OPTIONS[$token]) ||
-            str_starts_with($token, "$this->storeOption=") ||
-            preg_match(self::FRAMEWORK_OPTION, $token);
+        return isset(self::RENAMED_OPTIONS[$token]) || preg_match(self::FRAMEWORK_OPTION, $token);
     }
 
     /** The extension's aliases of `work` must also start the framework's worker, which alone can run its jobs. */

@@ -170,7 +170,7 @@ static const jobq__command commands[] = {
         .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 1 some jobs were skipped or not found, or no job matched "
-"(except with --older-than, and in an erasure)",
+                      "(except with --older-than, and in an erasure)",
         .run = jobq__cmd_forget,
     },
     {

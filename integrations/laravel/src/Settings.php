@@ -87,6 +87,7 @@ final class Settings
         'tries' => 'a number',
         'timeout' => 'a number',
         'backoff' => 'a number or a list',
+        'recycle_memory' => 'a number',
         'memory' => 'a number',
         'max_memory' => 'a number',
         'max_jobs' => 'a number',

@@ -32,6 +32,7 @@ final class WorkCommand extends Base
         {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
         {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
+        {--recycle-memory= : The same as --memory: replace a process that has grown by this many megabytes}
         {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
         {--timeout-grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
@@ -190,6 +191,7 @@ final class WorkCommand extends Base
     protected function gatherWorkerOptions(...$arguments)
     {
         $options = parent::gatherWorkerOptions(...$arguments);
+        $options->memory = $this->option('recycle-memory') ?? $options->memory;
         $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
         $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
         // The limit is not raised to memory_limit or beyond, where PHP would abort a job before the worker could stop.

@@ -74,7 +74,9 @@ def test_work_runs_the_worker_of_the_package(pool):
     pool.on_boot(
         r"Event::listen(fn (Illuminate\Console\Events\CommandStarting $e) => record($e->command));"
     )
-    assert "DONE" in pool.artisan("--env", "local", "jobqueue", "work", "--stop-when-empty")
+    assert "DONE" in pool.artisan(
+        "--env", "local", "jobqueue", "work", "--connection", "tested", "--stop-when-empty"
+    )
     assert pool.notes() == ["queue:work"]
 
 

@@ -190,7 +190,7 @@ def test_the_limits_end_the_command(pool):  # rule G9
 @pytest.mark.parametrize(
     "option, body, reason",
     [
-        ("--memory=1", "$GLOBALS['leak'] = str_repeat('x', 8 << 20)", "memory"),
+        ("--recycle-memory=1", "$GLOBALS['leak'] = str_repeat('x', 8 << 20)", "memory"),
         ("--max-jobs=1", "null", "max_jobs"),
         ("--max-time=1", "sleep(1)", "max_time"),
         ("--tries=1", "throw new PDOException('Lost connection')", "lost_connection"),

@@ -54,7 +54,7 @@ def test_help_names_the_worker_of_the_bundle(pool):
 
 def test_work_runs_the_worker_of_the_bundle(pool):
     pool.send("$this->note(1); usleep(500000); $this->note(2)")
-    worker = pool.console("jobqueue", "work", "async")
+    worker = pool.console("jobqueue", "work", "--transport=async")
     wait_until(pool.notes)
     worker.terminate()
     worker.output()
