@@ -11,8 +11,6 @@ use PHPUnit\Framework\Assert;
 /**
  * Extends Queue::fake() to record signals, the messages that Queue::signal() sends to a waiting job. Laravel's class
  * accepts no macros. Call these methods through the Queue facade.
- *
- * @internal
  */
 final class QueueFake extends Base
 {
