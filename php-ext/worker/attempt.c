@@ -18,6 +18,10 @@
  *  4. a suspension, by which Job::sleep() or another step ends the handler to continue later.
  *
  * A transaction that was left open, or a cleanup that throws, can still fail the job afterwards.
+ *
+ * attempt->job is the C library's job, and attempt->object is the PHP Job object that the handler
+ * receives. release(), fail() and delete() only note their outcome in the object.
+ * apply_explicit_outcome() copies it to the attempt, and sets attempt->is_outcome_set.
  */
 #include "php_jobqueue.h"
 
@@ -47,10 +51,15 @@ static bool is_instance(void *thrown, const char *name)
  * worker. */
 bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown)
 {
-    return instanceof_function(thrown, php_jobq_ce_not_retryable) ||
-           (attempt &&
-            !jobq_worker_may_retry(attempt->worker->worker, attempt->job, is_instance, thrown,
-                                   instanceof_function(thrown, php_jobq_ce_retry_after)));
+    if (instanceof_function(thrown, php_jobq_ce_not_retryable)) {
+        return true;
+    }
+    if (!attempt) {
+        return false;
+    }
+    const bool is_retry_after = instanceof_function(thrown, php_jobq_ce_retry_after);
+    return !jobq_worker_may_retry(attempt->worker->worker, attempt->job, is_instance, thrown,
+                                  is_retry_after);
 }
 
 /* Returns whether the exception or one of its previous exceptions has the class `ce`. The
@@ -80,7 +89,7 @@ static int64_t retry_delay_ms(zend_object *exception)
 
 static void set_outcome_for_exception(php_jobq_attempt *attempt, zend_object *exception)
 {
-    if (attempt->payload_mismatch) {
+    if (attempt->payload_mismatch) { /* the payload does not fit the job class's constructor */
         set_outcome(attempt, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
     } else if (attempt->interrupt == JOBQ_INTERRUPT_TIMEOUT &&
                is_caused_by(exception, php_jobq_ce_job_timeout)) {
@@ -96,8 +105,9 @@ static void set_outcome_for_exception(php_jobq_attempt *attempt, zend_object *ex
     }
 }
 
-/* Returns the handler's Job object, or NULL before it is created and in a failure hook. */
-static php_jobq_job *job_of(php_jobq_attempt *attempt)
+/* Returns the handler's Job object, or NULL before it is created. A failure hook, the attempt that
+ * runs a dead job's `failed` callback, has no such object. */
+static php_jobq_job *job_object(php_jobq_attempt *attempt)
 {
     return Z_TYPE(attempt->object) == IS_OBJECT ? php_jobq_job_from(Z_OBJ(attempt->object)) : NULL;
 }
@@ -105,11 +115,11 @@ static php_jobq_job *job_of(php_jobq_attempt *attempt)
 /* If the handler has called release(), fail() or delete(), adopts that outcome and returns true. */
 static bool apply_explicit_outcome(php_jobq_attempt *attempt)
 {
-    php_jobq_job *job = job_of(attempt);
-    if (!job || !job->is_outcome_set) {
+    php_jobq_job *object = job_object(attempt);
+    if (!object || !object->is_outcome_set) {
         return false;
     }
-    set_outcome(attempt, job->outcome, job->delay_ms);
+    set_outcome(attempt, object->outcome, object->delay_ms);
     attempt->is_outcome_set = true;
     return true;
 }
@@ -129,7 +139,8 @@ static void handle_exception(php_jobq_attempt *attempt)
     }
     php_jobq_set_job_exception(attempt->job, EG(exception));
     if (instanceof_function(EG(exception)->ce, php_jobq_ce_step_exception)) {
-        /* A step has failed for good, so the `undo` callbacks of the job's steps must run. */
+        /* A Job::step() has failed for good. Giving up makes the job reverse its earlier steps with
+         * their `undo` callbacks, for example to refund a payment. */
         php_jobq_give_up(attempt->job, JOBQ_OUTCOME_NOT_RETRYABLE);
     }
     set_outcome_for_exception(attempt, EG(exception));
@@ -179,27 +190,18 @@ void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt)
     }
 }
 
+/* Makes a protected call of `body`. Returns false, with the outcome set, if it throws or exits. */
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument)
 {
     return php_jobq_attempt_apply_status(attempt,
                                          php_jobq_worker_call(attempt->worker, body, argument));
 }
 
-/* Rolls back the transactions that user code has left open, and logs that. A job that has lost an
- * explicit transaction in this way must not count as done. It fails without a retry, which would
- * repeat whatever it did commit. */
-static void roll_back_open_transactions(php_jobq_attempt *attempt)
+/* Fails a job whose handler has succeeded but has not committed its transaction. There is no retry,
+ * which would repeat whatever the handler did commit. Releases `connection`. */
+static void fail_as_uncommitted(php_jobq_attempt *attempt, zend_string *connection)
 {
     zval exception;
-    zend_string *connection =
-        php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true);
-    const bool is_failure_hook = connection && jobq_worker_dead_job(attempt->worker->worker);
-    if (!connection || is_failure_hook || attempt->outcome != JOBQ_OUTCOME_DONE) {
-        php_jobq_transactions_log_rollback(connection, is_failure_hook ? "failure hook" : "job",
-                                           jobq_job_id(attempt->job));
-        return;
-    }
-
     object_init_ex(&exception, php_jobq_ce_uncommitted);
     php_jobq_uncommitted_init(Z_OBJ(exception), connection);
     zend_string_release(connection);
@@ -210,6 +212,26 @@ static void roll_back_open_transactions(php_jobq_attempt *attempt)
         ZVAL_COPY(&attempt->exception, &exception);
     }
     zval_ptr_dtor(&exception);
+}
+
+/* Rolls back the transactions that user code has left open. A job whose writes are lost in this way
+ * must not count as done. With any other outcome, the rollback is only logged. */
+static void roll_back_open_transactions(php_jobq_attempt *attempt)
+{
+    zend_string *connection =
+        php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true);
+    if (!connection) { /* no explicit transaction was open */
+        return;
+    }
+
+    const bool is_failure_hook = jobq_worker_dead_job(attempt->worker->worker) != NULL;
+    if (is_failure_hook) {
+        php_jobq_transactions_log_rollback(connection, "failure hook", jobq_job_id(attempt->job));
+    } else if (attempt->outcome == JOBQ_OUTCOME_DONE) {
+        fail_as_uncommitted(attempt, connection);
+    } else {
+        php_jobq_transactions_log_rollback(connection, "job", jobq_job_id(attempt->job));
+    }
 }
 
 /* ---- stages ---------------------------------------------------------------------------------- */
@@ -263,14 +285,18 @@ static void call_handler(void *argument)
 {
     php_jobq_attempt *attempt = argument;
     if (php_jobq_handler_build(attempt) == SUCCESS) {
-        /* A durable step that suspends the job unwinds the stack up to here (classes/step.c). */
-        job_of(attempt)->boundaries++;
+        /* Job::sleep() and other steps that wait end the handler by unwinding PHP's stack. The
+         * unwinding stops at a "boundary" such as this one (classes/step.c). */
+        job_object(attempt)->boundaries++;
         php_jobq_handler_run(attempt);
-        php_jobq_job_leave_boundary(job_of(attempt));
+        php_jobq_job_leave_boundary(job_object(attempt));
     }
-    /* If this run has only served to reverse the job's steps, returning does not mean success. */
-    if (!EG(exception) && !job_of(attempt)->is_outcome_set &&
-        attempt->interrupt == JOBQ_INTERRUPT_NONE) {
+
+    /* After a job has failed, its handler is called again to run the `undo` callbacks of its steps.
+     * Such a run must not count as a success, so it ends with JobUndone or UndoFailed. */
+    const bool has_other_outcome = EG(exception) || job_object(attempt)->is_outcome_set ||
+                                   attempt->interrupt != JOBQ_INTERRUPT_NONE;
+    if (!has_other_outcome) {
         php_jobq_throw_if_undos_ended(attempt->job);
     }
 }
@@ -292,10 +318,10 @@ static void run_handler(php_jobq_attempt *attempt)
  * of being silently ignored. */
 static void forbid_explicit_outcome(php_jobq_attempt *attempt)
 {
-    php_jobq_job *job = job_of(attempt);
-    if (job) {
-        job->is_outcome_set = true;
-        job->outcome = attempt->outcome;
+    php_jobq_job *object = job_object(attempt);
+    if (object) {
+        object->is_outcome_set = true;
+        object->outcome = attempt->outcome;
     }
 }
 
@@ -347,17 +373,18 @@ static void call_cleanup(void *argument)
  * unless it already has a more severe outcome. */
 static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
-    const int status = EG(exit_status);
+    const int exit_status = EG(exit_status);
     if (call_status == PHP_JOBQ_THREW) {
         php_jobq_set_job_exception(attempt->job, EG(exception));
         php_jobq_catch_and_log("a deferred cleanup");
     } else {
         char message[64];
-        int n = snprintf(message, sizeof(message), "a deferred cleanup called exit(%d)", status);
+        int n =
+            snprintf(message, sizeof(message), "a deferred cleanup called exit(%d)", exit_status);
         php_jobq_set_job_error(attempt->job, NULL, message, (size_t)n);
     }
     attempt->exited |= call_status == PHP_JOBQ_EXITED;
-    attempt->worker->exit_status = status;
+    attempt->worker->exit_status = exit_status;
     jobq_worker_retire(attempt->worker->worker, ZEND_STRL("a deferred cleanup failed"));
     if (attempt->outcome == JOBQ_OUTCOME_DONE || attempt->outcome == JOBQ_OUTCOME_RELEASED ||
         attempt->outcome == JOBQ_OUTCOME_FAILED) {
@@ -380,9 +407,9 @@ static bool pop(zval *list, zval *out)
 /* Cleanups run in reverse order, and a cleanup may defer another one. */
 static void run_cleanups(php_jobq_attempt *attempt)
 {
-    php_jobq_job *job = job_of(attempt);
+    php_jobq_job *object = job_object(attempt);
     zval cleanup;
-    while (job && pop(&job->defers, &cleanup)) {
+    while (object && pop(&object->defers, &cleanup)) {
         php_jobq_call_status call_status =
             php_jobq_worker_call(attempt->worker, call_cleanup, &cleanup);
         if (call_status != PHP_JOBQ_RETURNED) {
@@ -417,14 +444,14 @@ static void release_values_protected(php_jobq_attempt *attempt)
 
 static void settle(php_jobq_attempt *attempt)
 {
-    php_jobq_job *job = job_of(attempt);
+    php_jobq_job *object = job_object(attempt);
     attempt->settled = true;
     if (jobq_job_settle(attempt->job, attempt->outcome, attempt->delay_ms) < 0) {
         php_jobq_log("jobqueue: job %s could not be settled as %s: %s", jobq_job_id(attempt->job),
                      jobq_outcome_name(attempt->outcome), jobq_error_message(jobq_error_last()));
     }
-    if (job) {
-        php_jobq_job_detach(job);
+    if (object) {
+        php_jobq_job_detach(object);
     }
     zval_ptr_dtor(&attempt->object);
 }
@@ -444,6 +471,7 @@ static void restore_time_limit(zend_long seconds)
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
+/* Makes `attempt` the current one, and saves the state that php_jobq_attempt_finish() restores. */
 void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job)
 {
     *attempt = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
@@ -457,9 +485,11 @@ php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 {
     release_values_protected(attempt);
     roll_back_open_transactions(attempt);
-    zval_ptr_dtor(
-        &attempt->exception); /* only roll_back_open_transactions() can have set it again */
+    /* The rollback creates a new exception if a destructor has left a transaction open. */
+    zval_ptr_dtor(&attempt->exception);
     ZVAL_UNDEF(&attempt->exception);
+
+    /* The next job must not inherit this job's changes to the process. */
     restore_time_limit(attempt->time_limit);
     php_jobq_process_restore_cwd(attempt->job);
     php_jobq_output_reopen();
@@ -485,24 +515,26 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
     return php_jobq_attempt_finish(&attempt);
 }
 
+/* ---- timeouts and stop requests -------------------------------------------------------------- */
+
 /* Runs the callback of JobInternals::onInterrupt(). The callback may kill the process, so the
  * outcome is recorded first. Otherwise the worker would count the attempt as a crash. */
 static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
 {
-    php_jobq_job *job = job_of(attempt);
+    php_jobq_job *object = job_object(attempt);
     zval callback, arguments[2];
-    if (!job || Z_ISUNDEF(job->on_interrupt)) {
+    if (!object || Z_ISUNDEF(object->on_interrupt)) {
         return;
     }
-    if (!job->is_outcome_set) {
+    if (!object->is_outcome_set) {
         jobq_job_record_outcome(attempt->job,
                                 timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
                                 PHP_JOBQ_NO_DELAY);
     }
 
     const jobq_trace *trace = jobq_worker_record_trace(attempt->worker->worker);
-    ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
-    ZVAL_UNDEF(&job->on_interrupt);
+    ZVAL_COPY_VALUE(&callback, &object->on_interrupt);
+    ZVAL_UNDEF(&object->on_interrupt);
     ZVAL_BOOL(&arguments[0], timed_out);
     array_init(&arguments[1]);
     add_assoc_string(&arguments[1], "location", trace->location);
@@ -512,6 +544,7 @@ static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
     zval_ptr_dtor(&callback);
 }
 
+/* Throws JobTimeout or JobStop into the running handler, if the job has been interrupted. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt)
 {
     int kind = attempt->settled ? JOBQ_INTERRUPT_NONE : jobq_job_interrupted(attempt->job);

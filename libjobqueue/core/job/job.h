@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_job, a reserved job. Its owner (jobq_queue_reserve, or the worker process that
- * runs it) implements jobq__job_ops. The copy that an event listener receives has no operations.
+ * Internals of jobq_job, a job that this process has reserved. The job's owner is the code that has
+ * reserved it: a worker, or jobq_queue_reserve. Each owner implements jobq__job_ops.
  *
- *     settle      to end the attempt with an outcome; a settlement is the resulting store write
- *     header      the options and context that the job was pushed with
- *     run         one call of the handler
- *     step        a part of a handler whose result is stored, so that later runs skip it
- *     suspension  a run ends because a step must wait, and a later run continues the attempt
- *     undo        a function that reverses a step after the job has failed (a compensation)
- *     revision    a new payload and options that a framework gives to the job's retry
+ * Usually the store delivers a job, the handler runs once, and the job is settled: its outcome,
+ * such as done or failed, is written to the store. This is one attempt.
+ *
+ * A handler can also be divided into steps, whose results are stored. If a step must wait, for
+ * example to sleep for a day, the job is suspended: the current run of the handler ends, and the
+ * job returns to the store. A later run continues the same attempt, and skips the stored steps.
  */
 #ifndef JOBQ_CORE_JOB_JOB_H
 #define JOBQ_CORE_JOB_JOB_H
@@ -43,37 +42,41 @@ typedef struct {
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
-    int (*interrupted)(jobq_job *job); /* consumes a pending JOBQ_INTERRUPT_* */
-    /* JOBQ_INTERRUPT_* that the handler was sent, whether or not it has noticed; may be NULL. */
+    /* Returns a new timeout or stop request as JOBQ_INTERRUPT_*, and marks it as noticed. */
+    int (*interrupted)(jobq_job *job);
+    /* Like `interrupted`, but changes nothing, and also returns a noticed request. May be NULL. */
     int (*interruption)(const jobq_job *job);
     void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Returns the ring buffer for the job's log, or NULL. Without this, the job allocates one. */
     jobq__log_ring *(*open_log)(jobq_job *job);
-    /* Lend the store to the job for one operation, and take it back. The first returns 0 or an
-     * error code. The second may be NULL. `for_done` means that the operation was
-     * jobq_job_done_statement, so the application may now complete the job in its own
-     * transaction. */
+    /* Lends the store to the job for one operation. Returns 0 or an error code. */
     int (*acquire_store)(jobq_job *job, jobq__job_store_access *access);
+    /* Takes the store back. May be NULL. `for_done` is set if the handler has asked for SQL that
+     * completes the job in the application's own transaction (jobq_job_done_statement). The owner
+     * must then expect the job to disappear from the store. */
     void (*release_store)(jobq_job *job, jobq__job_store_access *access, bool for_done);
 } jobq__job_ops;
 
 struct jobq_job {
-    const jobq__job_ops *ops; /* NULL: cannot be settled (events) */
+    const jobq__job_ops *ops; /* NULL in the read-only copy that an event listener receives */
     void *owner;
-    int64_t max_result; /* the connection's max_payload; 0 selects the default */
+    int64_t max_result; /* the largest result in bytes; 0 selects the default */
     jobq__arena arena;  /* owns the strings below that are not in shared memory */
+
+    /* The job as it was delivered. */
     char id[JOBQ_ID_SIZE];
     jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
-    jobq__header header;
+    jobq__header header;                        /* the options and context given to the push */
     int header_error; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
     jobq_counters counters;
-    jobq_lease_token token;                   /* identifies this delivery to the store */
-    int64_t fence;                            /* increases with every delivery */
-    int64_t enqueued_at_ms, deadline_base_ms; /* relative deadlines count from the latter */
+    jobq_lease_token token; /* identifies this delivery to the store */
+    int64_t fence;          /* a fencing token: counts all deliveries, and is never reset */
+    int64_t enqueued_at_ms;
+    int64_t deadline_base_ms; /* the time from which a relative deadline counts */
     int32_t version;
     uint8_t priority;
-    jobq__policy policy;       /* the effective options */
+    jobq__policy policy;       /* the effective options, such as tries, backoff and timeout */
     bool has_resolved_options; /* its handler's options are in worker->resolved_conf */
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
     int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
@@ -83,111 +86,147 @@ struct jobq_job {
     /* The error and the log. */
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
-    jobq__cause cause;              /* what really ended the attempt (cause.c) */
-    jobq__job_error previous_error; /* of an earlier attempt that is the cause; in `arena` */
-    jobq__log_ring *own_log;        /* allocated on first use, unless there is ops->open_log */
-    uint64_t secrets_epoch;         /* selects the secrets to mask in errors (secrets.h) */
-    uint16_t hidden_value_count;    /* payload values that are registered for masking */
-    bool hides_messages;            /* exception messages are replaced with "(hidden)" */
+    /* A framework can hide why a job has failed. After a crash, for example, Laravel reports only
+     * "too many attempts". `cause` then says that the crash, whose error is in `previous_error`,
+     * must be recorded instead (cause.c). */
+    jobq__cause cause;
+    jobq__job_error previous_error;
+    jobq__log_ring *own_log;     /* allocated on first use, unless there is ops->open_log */
+    uint64_t secrets_epoch;      /* secrets revealed since this epoch are masked (secrets.h) */
+    uint16_t hidden_value_count; /* payload values that are registered for masking */
+    bool hides_messages;         /* exception messages are replaced with "(hidden)" */
 
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
     int result_format;
-    jobq__buf note, result; /* `result` is the body, or the reason why it cannot be stored */
-    jobq_slice revision;    /* encoded, in the arena; absent = none */
-    jobq_batch scratch;     /* memory that the caller borrows until the next call */
-    char fingerprint[65];   /* computed on first use */
+    jobq__buf note;   /* the text that accompanies the progress */
+    jobq__buf result; /* the encoded result; with has_result_error, why it cannot be stored */
+
+    jobq_slice revision;  /* a new payload and options for the job's retry, if any (revision.h) */
+    jobq_batch scratch;   /* holds what a store operation returns, until the next operation */
+    char fingerprint[65]; /* hex SHA-256 of name, version and body; computed on first use */
 
     /* How the run has ended. */
     bool cooperative;             /* an interruption has left the process safe to reuse */
-    jobq_outcome handler_outcome; /* set before ops->settle; a suspension does not replace it */
-    bool is_throttled;            /* a release is not counted (jobq_job_throttle) */
+    jobq_outcome handler_outcome; /* as reported, before a suspension overrides `outcome` */
+    bool is_throttled;            /* releasing the job does not count towards max_releases */
     bool settled;                 /* the attempt has ended with the outcome below */
     bool lease_lost;              /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
 
-    /* Steps. */
+    /* Steps and suspension. */
     const char *running_step;  /* names the step whose function is running, or is NULL */
-    int64_t step_backoff_ms;   /* the job's delay if that function is interrupted */
+    int64_t step_backoff_ms;   /* the retry delay if running_step is interrupted */
     struct jobq__steps *steps; /* in the arena; NULL until the first step (steps/store.h) */
     bool suspended;            /* the run has ended at a step, whatever the handler does next */
-    int64_t suspended_mono_us, suspended_for_ms;
-    jobq__job_error suspension_error;      /* of the step that will be retried; in the arena */
-    bool has_concurrent_steps;             /* the handler runs steps in concurrent branches */
-    bool must_fail;                        /* jobq__job_force_failure was called */
-    uint8_t forced_outcome, forced_reason; /* its arguments; the error is in suspension_error */
-    struct jobq__undo_run *undo_run;       /* in the arena; NULL unless this run undoes the job */
-    int64_t limits_reset_mono_ms;          /* when the timeout was last restarted; 0 = never */
-    bool has_reset_counters;               /* jobq__job_reset_limits was called in this run */
-    jobq_running_step unstored_step;       /* running but not stored yet; for the worker's status */
+    int64_t suspended_mono_us; /* when the job was suspended */
+    int64_t suspended_for_ms;  /* how long after suspended_mono_us the job continues */
+    jobq__job_error suspension_error; /* why a step will be retried, or why the job must_fail */
+    bool has_concurrent_steps;        /* the handler runs steps in concurrent branches */
+
+    /* Set by jobq__job_force_failure. */
+    bool must_fail;
+    uint8_t forced_outcome, forced_reason;
+
+    /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
+    struct jobq__undo_run *undo_run;
+
+    /* Each stored step gives the job a new timeout and new tries (jobq__job_reset_limits). */
+    int64_t limits_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
+    bool has_reset_counters;      /* the counts of failures were reset in this run */
+
+    /* A running step that is not in the store yet. The worker shows it in its status. */
+    jobq_running_step unstored_step;
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
  * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
+
 /* Registers the payload's sensitive strings, so that they are masked in errors and logs. The header
  * must have been read. */
 void jobq__job_add_sensitive_values(jobq_job *job);
+
 /* Returns 0 if the job is not settled yet. Otherwise sets and returns an error: JOBQ_ELEASE if the
  * store has rejected the settlement, or else `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);
+
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
+
 /* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
 int jobq__job_interruption(const jobq_job *job);
+
 /* Returns JOBQ_ELEASE if the handler was interrupted, and otherwise 0. */
 int jobq__job_check_uninterrupted(const jobq_job *job);
+
 /* Ends the run: the job will continue after `delay_ms`. Only the first call has an effect. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
+
 /* Ends the run like a suspension, but the job is settled with this final outcome and a copy of the
- * error. `reason` replaces that of the outcome, unless it is JOBQ__REASON_NONE. */
+ * error. `reason` says why the job is dead; JOBQ__REASON_NONE derives it from the outcome. */
 void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
                              jobq__job_error error);
+
 /* Returns the value that `fence` had when the job was last retried manually, or 0 if it never was.
- * Each delivery increments both numbers, but a manual retry resets only `deliveries`. */
+ * A manual retry resets `deliveries` but not `fence`. After three deliveries, a manual retry and
+ * one more delivery, `fence` is 4 and `deliveries` is 1, so the result is 3. */
 static inline int64_t jobq__job_retry_fence(const jobq_job *job)
 {
     return job->fence - job->counters.deliveries;
 }
+
 /* Resets the job's counts of failures, crashes and releases, and restarts its timeout. It is called
  * when a step was stored, because the job has then made progress. */
 void jobq__job_reset_limits(jobq_job *job);
-/* Returns a masked and sanitized copy with NUL-terminated strings, or placeholders if memory runs
- * out. */
+
+/* Copies an error into `arena`, with secrets masked and with sanitized, NUL-terminated strings. The
+ * copy has placeholder texts if memory runs out. */
 jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
                                      jobq__job_error error);
+
 int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
+
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
-/* Whether the job has anything for jobq__job_encode_result to encode when it is settled. */
+
+/* Whether the job has anything for jobq__job_encode_result to encode when it is settled. A job in a
+ * flow (a chain, batch or graph) always has. */
 static inline bool jobq__job_has_stored_result(const jobq_job *job)
 {
     return job->has_progress_or_result || job->policy.in_flow;
 }
+
 /* Returns the revision that a settlement with this outcome stores, or an absent slice. */
 static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
 {
     return jobq__outcome_takes_revision(outcome) ? job->revision : (jobq_slice){0};
 }
-/* Borrow the store from the job's owner, and give it back. The first empties job->scratch, and
- * returns 0 or an error code. The second returns `rc`, the result of the operation. */
+
+/* Borrows the store from the job's owner, and empties job->scratch. Returns 0 or an error code. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
+
+/* Gives the store back, and returns `rc`, the result of the operation. See ops->release_store. */
 int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
+
 /* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */
 const jobq_record *jobq__job_find_record(jobq_job *job);
+
 /* Corrects *outcome and the job's error before the job is settled, if a failure was forced or a
  * framework has reported the real cause, such as a timeout (cause.c). */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome);
+
 /* Clears the job for reuse, keeping its buffers and its owner. */
 void jobq__job_reset(jobq_job *job);
 void jobq__job_release_memory(jobq_job *job);
+
 /* Estimates the store's current time from the time elapsed since the delivery. */
 int64_t jobq__job_store_now(const jobq_job *job);
 
-/* Builds a settlement from the retry policy's decision, without error or history. It borrows the
- * job's id and queue. */
+/* Builds the store write that carries out `disposition`, the retry policy's decision. `out` has no
+ * error or history yet, and points to the job's id and queue. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out);
 

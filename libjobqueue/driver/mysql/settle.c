@@ -14,11 +14,12 @@
  * 2. settle_one_by_one() locks and reads the other jobs, and checks each token. Adjacent
  *    settlements of the same kind still share one statement.
  *
- * The first pass skips a job whose reservation is lost, that has attachments (saved progress and
- * signals), or whose unique key another job waits for. It then returns SETTLE_MISMATCH, and the
- * caller rolls back and sends all jobs through the second pass.
+ * The first pass is optimistic. Its statements do not match a job that the worker has lost, or that
+ * needs more cleanup, such as a job with saved steps. If fewer rows match than expected, the result
+ * is SETTLE_MISMATCH. The caller then rolls back, and sends all jobs through the second pass.
  *
- * Limits, batches and chains learn of the changes from the journal, the table of job events.
+ * The second pass also writes to the journal, a table of job events. Workers read the journal later
+ * to advance batches and chains, and to free the slots of concurrency limits.
  */
 #include <stdlib.h>
 
@@ -31,46 +32,26 @@ enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
  * lists once for each job, so the cost grows quadratically. */
 enum { MAX_JOBS_WITH_DATA = 64 };
 
-typedef struct {
-    int64_t seq, nonce; /* the nonce is 0 once the job is settled */
-    /* Only the second pass reads the remaining fields. */
-    int64_t worker;
-    /* `key` is the unique key, but only if another job (the successor) waits for it. */
-    jobq_slice history, key;
-    bool is_cancelled, has_attachments;
-    bool is_awaiting; /* the job waits for a signal or child job that has not reported yet */
-    mysql_journal_job journal;
-} reserved_job;
+/* ---- first pass: in bulk --------------------------------------------------------------------- */
 
-/* The working state of one batch. Each array has exchange->settle_count elements. */
 typedef struct {
-    jobq_exchange *exchange;
+    int64_t seq, nonce;
+} decoded_token;
+
+/* The jobs of one bulk statement, sorted by seq. */
+typedef struct {
     int64_t worker;
-    reserved_job *jobs; /* sorted by seq */
     size_t count;
-    int64_t *seqs, *nonces; /* the arguments of the statement being built */
-    jobq_push *hooks;       /* the jobs to push that run `failed` callbacks */
-    size_t hook_count;
-    /* The statement that adjacent settlements share. It is yet to be executed, for the first
-     * shared.count elements of `seqs`. */
-    struct {
-        const jobq_settlement *last; /* has the values that are the same for all jobs */
-        size_t count;
-        /* Only if has_per_job_data(last). */
-        jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
-        jobq_slice histories[MAX_JOBS_WITH_DATA];
-        int64_t delays[MAX_JOBS_WITH_DATA];
-    } shared;
-} settle_batch;
+    decoded_token *tokens;
+    int64_t *seqs, *nonces; /* the tokens as two lists, which is how the SQL takes them */
+} bulk_jobs;
 
-static int compare_seqs(const void *a, const void *b)
+static int compare_tokens(const void *a, const void *b)
 {
-    const reserved_job *left = a, *right = b;
+    const decoded_token *left = a, *right = b;
 
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
-
-/* ---- bulk settlement ------------------------------------------------------------------------- */
 
 /* A plain settlement needs no data of its own, so one statement can apply it to many jobs. */
 static bool is_plain(const jobq_settlement *settlement)
@@ -84,84 +65,152 @@ static bool is_plain(const jobq_settlement *settlement)
 
 /* Returns the index after the run of consecutive seqs and nonces that starts at `first`. Jobs that
  * were reserved together have the nonce base + seq, so one condition can check a whole run. */
-static size_t range_end(const settle_batch *batch, size_t first)
+static size_t range_end(const bulk_jobs *bulk, size_t first)
 {
     size_t end = first + 1;
 
-    while (end < batch->count && batch->seqs[end] == batch->seqs[end - 1] + 1 &&
-           batch->nonces[end] == batch->nonces[end - 1] + 1)
+    while (end < bulk->count && bulk->seqs[end] == bulk->seqs[end - 1] + 1 &&
+           bulk->nonces[end] == bulk->nonces[end - 1] + 1)
         end++;
     return end;
 }
 
 /* Jobs that were reserved together are often consecutive, and deleting a range is cheaper than
  * deleting a list. */
-static bool has_few_ranges(const settle_batch *batch)
+static bool has_few_ranges(const bulk_jobs *bulk)
 {
     size_t ranges = 0;
 
-    for (size_t first = 0; first < batch->count; first = range_end(batch, first))
+    for (size_t first = 0; first < bulk->count; first = range_end(bulk, first))
         ranges++;
-    return ranges <= 1 + batch->count / MIN_JOBS_PER_RANGE;
+    return ranges <= 1 + bulk->count / MIN_JOBS_PER_RANGE;
 }
 
-static int complete_ranges(mysql_store *store, const settle_batch *batch)
+static int complete_ranges(mysql_store *store, const bulk_jobs *bulk)
 {
-    const int64_t *seqs = batch->seqs;
+    const int64_t *seqs = bulk->seqs;
 
-    for (size_t first = 0, end; first < batch->count; first = end) {
+    for (size_t first = 0, end; first < bulk->count; first = end) {
         int rc;
 
-        end = range_end(batch, first);
+        end = range_end(bulk, first);
         rc = jobq__mysql_run(
             store, SQL_COMPLETE_RANGE,
-            ARGS(int_arg(batch->worker), int_arg(seqs[first]), int_arg(seqs[end - 1]),
-                 int_arg(batch->nonces[first] - seqs[first]), int_arg((int64_t)(end - first))));
+            ARGS(int_arg(bulk->worker), int_arg(seqs[first]), int_arg(seqs[end - 1]),
+                 int_arg(bulk->nonces[first] - seqs[first]), int_arg((int64_t)(end - first))));
         if (rc < 0 || store->matched_rows != end - first)
             return rc ? rc : SETTLE_MISMATCH;
     }
     return 0;
 }
 
-static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
+/* Fills `bulk` with the plain settlements whose operation is `op`, and marks them as accepted. */
+static void accept_plain_settlements(jobq_exchange *exchange, int op, bulk_jobs *bulk)
 {
-    const char *sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST;
-    int rc;
-
-    batch->count = 0;
-    for (size_t i = 0; i < batch->exchange->settle_count; i++) {
-        jobq_settlement *settlement = &batch->exchange->settle[i];
+    bulk->count = 0;
+    for (size_t i = 0; i < exchange->settle_count; i++) {
+        jobq_settlement *settlement = &exchange->settle[i];
 
         if (settlement->op != op || !is_plain(settlement))
             continue;
         settlement->result = 0;
-        batch->jobs[batch->count++] =
-            (reserved_job){.seq = jobq__sql_token_seq(settlement->token),
-                           .nonce = jobq__sql_token_nonce(settlement->token)};
+        bulk->tokens[bulk->count++] =
+            (decoded_token){.seq = jobq__sql_token_seq(settlement->token),
+                            .nonce = jobq__sql_token_nonce(settlement->token)};
     }
-    if (batch->count == 0)
-        return 0;
-    qsort(batch->jobs, batch->count, sizeof(reserved_job), compare_seqs);
-    for (size_t i = 0; i < batch->count; i++) {
-        batch->seqs[i] = batch->jobs[i].seq;
-        batch->nonces[i] = batch->jobs[i].nonce;
+    if (bulk->count == 0)
+        return;
+
+    qsort(bulk->tokens, bulk->count, sizeof(decoded_token), compare_tokens);
+    for (size_t i = 0; i < bulk->count; i++) {
+        bulk->seqs[i] = bulk->tokens[i].seq;
+        bulk->nonces[i] = bulk->tokens[i].nonce;
     }
-    /* Unlike MariaDB, MySQL has no lock timeout of 0, and needs statements with NOWAIT instead. */
-    if (store->no_wait && !store->supports_compound)
-        sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST_NOWAIT : SQL_REQUEUE_LIST_NOWAIT;
-    else if (op == JOBQ_OP_DONE && has_few_ranges(batch))
-        return complete_ranges(store, batch);
-    rc = jobq__mysql_run(store, sql,
-                         ARGS(int_arg(batch->worker), int_list_arg(batch->seqs, batch->count),
-                              int_list_arg(batch->nonces, batch->count)));
-    return rc == 0 && store->matched_rows != batch->count ? SETTLE_MISMATCH : rc;
 }
 
-/* ---- one by one ------------------------------------------------------------------------------ */
+/* Deletes the jobs if `op` is JOBQ_OP_DONE, and otherwise requeues them. */
+static int execute_bulk(mysql_store *store, int op, const bulk_jobs *bulk)
+{
+    /* With no_wait, a locked row must fail the statement at once. MariaDB (supports_compound) has a
+     * lock timeout of 0 for this purpose, but MySQL needs a NOWAIT clause. */
+    const bool needs_nowait_clause = store->no_wait && !store->supports_compound;
+    const char *sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST;
+    int rc;
 
-/* Locks the rows of all settlements, or of those that are not plain, and reads them into
- * batch->jobs. */
-static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
+    if (bulk->count == 0)
+        return 0;
+    if (needs_nowait_clause)
+        sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST_NOWAIT : SQL_REQUEUE_LIST_NOWAIT;
+    else if (op == JOBQ_OP_DONE && has_few_ranges(bulk))
+        return complete_ranges(store, bulk);
+    rc = jobq__mysql_run(store, sql,
+                         ARGS(int_arg(bulk->worker), int_list_arg(bulk->seqs, bulk->count),
+                              int_list_arg(bulk->nonces, bulk->count)));
+    return rc == 0 && store->matched_rows != bulk->count ? SETTLE_MISMATCH : rc;
+}
+
+static int settle_in_bulk(mysql_store *store, jobq_exchange *exchange, int64_t worker)
+{
+    bulk_jobs bulk = {.worker = worker};
+    int rc;
+
+    bulk.tokens = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(decoded_token));
+    bulk.seqs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
+    bulk.nonces = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
+    if (!bulk.tokens || !bulk.seqs || !bulk.nonces)
+        return jobq__error_nomem();
+
+    accept_plain_settlements(exchange, JOBQ_OP_DONE, &bulk);
+    rc = execute_bulk(store, JOBQ_OP_DONE, &bulk);
+    if (rc != 0)
+        return rc;
+    accept_plain_settlements(exchange, JOBQ_OP_REQUEUE, &bulk);
+    return execute_bulk(store, JOBQ_OP_REQUEUE, &bulk);
+}
+
+/* ---- second pass: one by one ----------------------------------------------------------------- */
+
+/* A job's row, which this transaction has locked. */
+typedef struct {
+    int64_t seq, nonce, worker;
+    bool is_reserved; /* false once a settlement has ended the reservation */
+    jobq_slice history;
+    jobq_slice contended_key; /* its unique key, if another job (the successor) waits for the key */
+    bool is_cancelled;
+    bool has_attachments;      /* it has saved steps or signals */
+    bool is_awaiting;          /* it waits for a signal or child job that has not reported yet */
+    mysql_journal_job journal; /* the columns that go into its journal entries */
+} locked_job;
+
+/* The state of the second pass. Each allocated array has room for all settlements. */
+typedef struct {
+    jobq_exchange *exchange;
+    int64_t worker;
+    locked_job *jobs; /* sorted by seq */
+    size_t job_count;
+    jobq_push *hooks; /* the jobs to push that run `failed` callbacks */
+    size_t hook_count;
+    /* The statement that adjacent settlements share, until flush_shared_statement() executes it. */
+    struct {
+        const jobq_settlement *last; /* has the values that are the same for all jobs */
+        size_t count;
+        int64_t *seqs;
+        /* Only if has_per_job_data(last). */
+        jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
+        jobq_slice histories[MAX_JOBS_WITH_DATA];
+        int64_t delays[MAX_JOBS_WITH_DATA];
+    } shared;
+} settle_batch;
+
+static int compare_seqs(const void *a, const void *b)
+{
+    const locked_job *left = a, *right = b;
+
+    return (left->seq > right->seq) - (left->seq < right->seq);
+}
+
+/* Locks the jobs that the second pass will settle, and reads them into batch->jobs. */
+static int lock_jobs(mysql_store *store, settle_batch *batch, bool include_plain)
 {
     enum {
         SEQ,
@@ -174,30 +223,33 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
         IS_AWAITING,
         JOURNAL_COLUMNS
     };
+    int64_t *seqs =
+        jobq_batch_alloc(&store->scratch, batch->exchange->settle_count * sizeof(int64_t));
     jobq__sql_rows *rows;
     size_t count = 0;
     int rc;
 
-    batch->count = 0;
+    if (!seqs)
+        return jobq__error_nomem();
     for (size_t i = 0; i < batch->exchange->settle_count; i++)
-        if (all || !is_plain(&batch->exchange->settle[i]))
-            batch->seqs[count++] = jobq__sql_token_seq(batch->exchange->settle[i].token);
+        if (include_plain || !is_plain(&batch->exchange->settle[i]))
+            seqs[count++] = jobq__sql_token_seq(batch->exchange->settle[i].token);
     if (count == 0)
         return 0;
-    rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(batch->seqs, count)),
-                            &rows);
+    rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(seqs, count)), &rows);
     while (rc == 0 && rows->next(rows)) {
-        reserved_job *job = &batch->jobs[batch->count++];
+        locked_job *job = &batch->jobs[batch->job_count++];
 
         job->seq = rows->integer(rows, SEQ);
         job->worker = rows->integer(rows, WORKER);
         job->nonce = rows->integer(rows, NONCE);
+        job->is_reserved = job->nonce != 0;
         job->is_cancelled = rows->integer(rows, CANCEL);
         job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
         job->is_awaiting = rows->integer(rows, IS_AWAITING);
         if (!rows->copy(rows, HISTORY, &store->scratch, &job->history) ||
             jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job->journal) < 0 ||
-            !rows->copy(rows, KEY, &store->scratch, &job->key))
+            !rows->copy(rows, KEY, &store->scratch, &job->contended_key))
             return jobq__error_nomem();
     }
     return rc;
@@ -206,7 +258,7 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
 /* Returns the delay of a RETRY. With settlement->awaits, the delay is the timeout of a wait, and is
  * dropped if the awaited event has happened already. A job with a cancel request has no delay
  * either, so that it is cancelled promptly. */
-static int64_t retry_delay(const jobq_settlement *settlement, const reserved_job *job)
+static int64_t retry_delay(const jobq_settlement *settlement, const locked_job *job)
 {
     const bool wait_has_ended = settlement->awaits && !job->is_awaiting;
 
@@ -235,8 +287,8 @@ static const char *shared_statement(const jobq_settlement *settlement)
                                                                       : queries[settlement->op];
 }
 
-/* Each of the queries uses a prefix of the same argument list. With keep_tombstone, the done job is
- * kept without its body, to detect a repeated push of its id. */
+/* All shared statements get the same argument list, and each uses as many arguments as it needs
+ * (see `params` in settle.sql). `repeat` sizes the part of the SQL that lists per-job values. */
 static int execute_shared(mysql_store *store, const settle_batch *batch)
 {
     const jobq_settlement *settlement = batch->shared.last;
@@ -245,7 +297,7 @@ static int execute_shared(mysql_store *store, const settle_batch *batch)
     const mysql_call call = {
         .sql = shared_statement(settlement),
         .args =
-            ARGS(int_list_arg(batch->seqs, count), bytes_arg(settlement->group),
+            ARGS(int_list_arg(batch->shared.seqs, count), bytes_arg(settlement->group),
                  bytes_list_arg(batch->shared.results, data_count),
                  bytes_list_arg(batch->shared.errors, data_count),
                  bytes_list_arg(batch->shared.histories, data_count), int_arg(settlement->keep_ms),
@@ -258,6 +310,7 @@ static int execute_shared(mysql_store *store, const settle_batch *batch)
         .repeat = data_count ? jobq__mysql_padded_length(count) : 0};
     const int rc = jobq__mysql_run_call(store, &call);
 
+    /* Schedule the deletion of dead jobs that are kept for a limited time. */
     if (rc == 0 && settlement->op == JOBQ_OP_DEAD && settlement->keep_ms > 0)
         return jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
     return rc;
@@ -288,7 +341,7 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
  * which keeps the changes of one job in order. A job with much data gets a statement of its own,
  * so that no statement exceeds max_allowed_packet. */
 static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
-                                   const jobq_settlement *settlement, const reserved_job *job)
+                                   const jobq_settlement *settlement, const locked_job *job)
 {
     jobq_slice history = job->history;
     int rc = jobq__mysql_append_history(store, &history, settlement->history);
@@ -302,7 +355,7 @@ static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
         return rc;
     index = batch->shared.count++;
     batch->shared.last = settlement;
-    batch->seqs[index] = job->seq;
+    batch->shared.seqs[index] = job->seq;
     if (!has_per_job_data(settlement))
         return 0;
     batch->shared.results[index] = settlement->stored_result;
@@ -320,9 +373,14 @@ static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
                                   what, bytes, (long long)max_bytes);
 }
 
-/* Stores the new payload and options that a framework gives to a retry. */
+/* A framework can give a retry a new payload, priority and group. */
+static bool has_new_payload(const jobq_settlement *settlement)
+{
+    return settlement->body.p != NULL;
+}
+
 static int replace_payload(mysql_store *store, const jobq_settlement *settlement,
-                           const reserved_job *job)
+                           const locked_job *job)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
 
@@ -336,8 +394,9 @@ static int replace_payload(mysql_store *store, const jobq_settlement *settlement
 
 /* Changes the job's row, either at once or by adding it to the shared statement. */
 static int write_settlement(mysql_store *store, settle_batch *batch,
-                            const jobq_settlement *settlement, const reserved_job *job)
+                            const jobq_settlement *settlement, const locked_job *job)
 {
+    /* A tombstone is a done job that is kept only to detect a repeated push of its id. */
     const bool keeps_only_id =
         settlement->op == JOBQ_OP_DONE && settlement->keep_ms > 0 && settlement->keep_tombstone;
     int rc;
@@ -352,66 +411,76 @@ static int write_settlement(mysql_store *store, settle_batch *batch,
         return jobq__mysql_run(store, sql,
                                ARGS(int_arg(job->seq), bytes_arg(settlement->stored_result)));
     }
-    rc = settlement->body.p ? replace_payload(store, settlement, job) : 0;
+    rc = has_new_payload(settlement) ? replace_payload(store, settlement, job) : 0;
     rc = rc ? rc : add_to_shared_statement(store, batch, settlement, job);
     if (rc == 0 && keeps_only_id && job->has_attachments)
         rc = jobq__mysql_delete_attachments(store, job->seq);
     return rc;
 }
 
-/* Reports in the journal what the queries in settle.sql do to the job. Its admission flags say how
- * it counts against the limits of its group. They are cleared when the job ends or must wait for
- * the limits again. During a retry's delay only ORDERED remains, which keeps the job's turn in a
- * strictly ordered group. */
-static void journal_settlement(mysql_store *store, const jobq_settlement *settlement,
-                               reserved_job *settled)
+/* Returns the journal entry for a settlement. A job's admission flags are nonzero while it counts
+ * against a limit. DONE and DEAD leave new_admission at 0, which frees the job's slot. */
+static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
+                                            const locked_job *job, bool changes_group)
 {
-    mysql_journal_job *job = &settled->journal;
-    jobq_journal_entry change = {.new_admission = job->admission};
+    jobq_journal_entry entry = {.new_admission = changes_group ? 0 : job->journal.admission};
+
+    if (settlement->op == JOBQ_OP_DONE)
+        return (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE,
+                                    .data = settlement->stored_result};
+    if (settlement->op == JOBQ_OP_DEAD)
+        return (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD,
+                                    .reason = job->is_cancelled ? JOBQ_REASON_CANCELLED
+                                                                : settlement->reason};
+
+    /* A retry frees its slot, but keeps ORDERED: if its group runs in strict order, later jobs must
+     * not overtake it during the delay. */
+    if (settlement->op == JOBQ_OP_RETRY)
+        entry.new_admission &= JOBQ_ADMISSION_ORDERED;
+    else if (settlement->op == JOBQ_OP_STARTED && job->journal.admission)
+        entry.new_admission |= JOBQ_ADMISSION_STARTED;
+    return entry;
+}
+
+/* Reports a settlement in the journal. Limits apply to a group of jobs, such as one customer's, so
+ * a job that moves to another group first frees its slot in the old group. */
+static void journal_settlement(mysql_store *store, const jobq_settlement *settlement,
+                               locked_job *job)
+{
     const bool changes_group =
-        (settlement->op == JOBQ_OP_BLOCK || settlement->body.p) && settlement->group.p;
+        (settlement->op == JOBQ_OP_BLOCK || has_new_payload(settlement)) && settlement->group.p;
+    const bool needs_new_slot_now =
+        settlement->op == JOBQ_OP_BLOCK ||
+        (settlement->op == JOBQ_OP_RETRY && retry_delay(settlement, job) == 0);
 
     if (changes_group) {
-        jobq__mysql_journal_end_admission(store, job);
-        job->group = settlement->group;
-        change.new_admission = 0;
+        jobq__mysql_journal_end_admission(store, &job->journal);
+        job->journal.group = settlement->group;
     }
-    if (settlement->op == JOBQ_OP_BLOCK ||
-        (settlement->op == JOBQ_OP_RETRY && retry_delay(settlement, settled) == 0)) {
-        jobq__mysql_journal_available(store, job);
-        return;
-    }
-    if (settlement->op == JOBQ_OP_DONE)
-        change =
-            (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE, .data = settlement->stored_result};
-    else if (settlement->op == JOBQ_OP_DEAD)
-        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD,
-                                      .reason = settled->is_cancelled ? JOBQ_REASON_CANCELLED
-                                                                      : settlement->reason};
-    else if (settlement->op == JOBQ_OP_RETRY)
-        change.new_admission &= JOBQ_ADMISSION_ORDERED;
-    else if (settlement->op == JOBQ_OP_STARTED && job->admission)
-        change.new_admission |= JOBQ_ADMISSION_STARTED;
-    jobq__mysql_journal_change(store, job, change);
+    if (needs_new_slot_now)
+        jobq__mysql_journal_available(store, &job->journal);
+    else
+        jobq__mysql_journal_change(store, &job->journal,
+                                   journal_entry_for(settlement, job, changes_group));
 }
 
 /* Passes the job's unique key to its successor, if the settlement releases the key. */
 static int pass_key_to_successor(mysql_store *store, settle_batch *batch,
-                                 const jobq_settlement *settlement, reserved_job *job,
+                                 const jobq_settlement *settlement, locked_job *job,
                                  int64_t *next_due)
 {
-    const jobq_slice key = job->key;
+    const jobq_slice key = job->contended_key;
     const bool no_wait = store->no_wait;
     int rc;
 
     if (!key.p || (settlement->op != JOBQ_OP_DONE && settlement->op != JOBQ_OP_DEAD &&
                    settlement->op != JOBQ_OP_FREE_KEY))
         return 0;
-    job->key.p = NULL;
-    rc = flush_shared_statement(store, batch); /* the owner must be gone first */
-    /* This waits for the successor's lock even with no_wait. Only the library's own brief
-     * transactions take that lock, but under a steady stream of replacing pushes it is never
-     * free. */
+    job->contended_key.p = NULL;
+    rc = flush_shared_statement(store, batch); /* this job must give up the key first */
+    /* This waits for the successor's lock even with no_wait. If producers keep replacing the
+     * successor, its row is nearly always locked, and an attempt without waiting would keep
+     * failing. The wait is short, because only the library's own transactions lock the row. */
     store->no_wait = false;
     rc = rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
     store->no_wait = no_wait;
@@ -428,13 +497,13 @@ static bool keeps_reservation(const jobq_settlement *settlement)
 static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *settlement,
                       int64_t *next_due)
 {
-    reserved_job *job = bsearch(&(reserved_job){.seq = jobq__sql_token_seq(settlement->token)},
-                                batch->jobs, batch->count, sizeof(reserved_job), compare_seqs);
+    locked_job *job = bsearch(&(locked_job){.seq = jobq__sql_token_seq(settlement->token)},
+                              batch->jobs, batch->job_count, sizeof(locked_job), compare_seqs);
     int64_t max_bytes;
     int rc;
 
     settlement->result = JOBQ_ELEASE;
-    if (!job || job->worker != batch->worker || job->nonce == 0 ||
+    if (!job || job->worker != batch->worker || !job->is_reserved ||
         job->nonce != jobq__sql_token_nonce(settlement->token))
         return 0;
     /* A journal entry holds both the result and the header. */
@@ -446,28 +515,27 @@ static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *
     rc = write_settlement(store, batch, settlement, job);
     rc = rc ? rc : pass_key_to_successor(store, batch, settlement, job, next_due);
     if (!keeps_reservation(settlement))
-        job->nonce = 0;
+        job->is_reserved = false;
     if (settlement->failure_hook)
         batch->hooks[batch->hook_count++] = *settlement->failure_hook;
     return rc;
 }
 
-/* Applies settlements individually: all of them, or without `all` only those that settle_in_bulk()
- * skipped.
+/* Applies settlements individually. `include_plain` is set if settle_in_bulk() has not run.
  *
- * A batch can contain two settlements for one job, such as a progress update followed by its
- * completion. They must be applied in order, but settle_in_bulk() runs first and may already have
- * applied the second, so that the first is rejected here. After any rejection in a batch that had a
- * bulk part, SETTLE_MISMATCH therefore makes the caller roll back and repeat with `all`. */
-static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, int64_t *next_due)
+ * A batch can contain two settlements for one job, such as PROGRESS and then DONE. settle_in_bulk()
+ * has then already deleted the job, so PROGRESS is wrongly rejected here. Any rejection after a
+ * bulk statement therefore returns SETTLE_MISMATCH, and the caller repeats the batch in order. */
+static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool include_plain,
+                             int64_t *next_due)
 {
     bool any_rejected = false, any_in_bulk = false;
-    int rc = lock_jobs(store, batch, all);
+    int rc = lock_jobs(store, batch, include_plain);
 
     for (size_t i = 0; i < batch->exchange->settle_count && rc == 0; i++) {
         jobq_settlement *settlement = &batch->exchange->settle[i];
 
-        if (!all && is_plain(settlement)) {
+        if (!include_plain && is_plain(settlement)) {
             any_in_bulk = true;
             continue;
         }
@@ -488,15 +556,12 @@ int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status
 
     if (exchange->settle_count == 0)
         return 0;
-    batch.jobs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(reserved_job));
-    batch.seqs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
-    batch.nonces = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
+    batch.jobs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(locked_job));
+    batch.shared.seqs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
     batch.hooks = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(jobq_push));
-    if (!batch.jobs || !batch.seqs || !batch.nonces || !batch.hooks)
+    if (!batch.jobs || !batch.shared.seqs || !batch.hooks)
         return jobq__error_nomem();
-    if (!one_by_one) {
-        rc = settle_in_bulk(store, &batch, JOBQ_OP_DONE);
-        rc = rc ? rc : settle_in_bulk(store, &batch, JOBQ_OP_REQUEUE);
-    }
+    if (!one_by_one)
+        rc = settle_in_bulk(store, exchange, batch.worker);
     return rc ? rc : settle_one_by_one(store, &batch, one_by_one, &status->next_due);
 }

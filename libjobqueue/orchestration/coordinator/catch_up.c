@@ -6,7 +6,7 @@
  *
  * It also applies "deferred" pushes: an application has committed them in its own database
  * transaction, but they are not jobs yet (deferred.h). A call that lists jobs, for example, must
- * catch up first, or it would miss those.
+ * catch up first, or it would miss the new jobs.
  */
 #include "orchestration/coordinator/catch_up.h"
 
@@ -20,6 +20,9 @@
 
 enum { CATCH_UP_PAUSE_MS = 5, DROP_GROUPS_TIMEOUT_MS = 5 * JOBQ__CATCH_UP_MS };
 
+/* Runs rounds until no work is left or the timeout expires. Errors are ignored, because workers
+ * will do the same work later. Returns true if deferred pushes remain because a job is locked: for
+ * example, a push must replace a job whose row another transaction is changing. */
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + timeout_ms;
@@ -39,7 +42,9 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
     return round.found_lock;
 }
 
-/* The coordinator keeps state for each group of jobs that share a limit, and is not told when the
+/* Deletes the state that limits have left in an emptied queue, which would otherwise stay listed.
+ *
+ * The coordinator keeps state for each group of jobs that share a limit, and is not told when the
  * waiting ("blocked") jobs of a group are deleted. It learns that a group is empty only by trying
  * to make its jobs ready, so these rounds ask for as many jobs as possible. */
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
@@ -64,8 +69,8 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
-/* Catches up with `queue`, or with all queues if queue.p is NULL, where something is deferred. If a
- * locked job is in the way, it tries again, at most `lock_retries` times for all queues together.
+/* Applies the deferred pushes and signals of `queue`, or of all queues if queue.p is NULL. If a job
+ * that they must change is locked, this tries again, at most `lock_retries` times in total.
  * Returns 0 or an error code. */
 static int apply_deferred(jobq__store *store, jobq_slice queue, int lock_retries)
 {
@@ -99,6 +104,12 @@ int jobq__deferred_await(jobq__store *store, jobq_slice queue)
     return apply_deferred(store, queue, JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS);
 }
 
+/* ---- fetched jobs that a deferred push replaces ---------------------------------------------- */
+
+/* Suppose that a job with the unique key "report:7" is ready, and the application commits a push
+ * that replaces it with new arguments. Until a round applies the push, a worker can still fetch the
+ * old job. jobq__deferred_refetch is called after a fetch, so that the old job does not run. */
+
 static bool has_fetched_unique_job(const jobq_exchange *fetch, jobq_slice queue)
 {
     for (const jobq_record *record = fetch->out->first; record; record = record->next)
@@ -107,51 +118,68 @@ static bool has_fetched_unique_job(const jobq_exchange *fetch, jobq_slice queue)
     return false;
 }
 
-/* Returns 1 if a fetched job has a unique key and its queue has deferred pushes, one of which could
- * replace it. Otherwise returns 0 or an error code. */
+/* Whether a unique job was fetched from a queue that needs a round. Every deferred push makes a
+ * round due, so this test rules out most fetches without a query. */
+static bool has_unique_job_with_round_due(const jobq_exchange *fetch)
+{
+    for (size_t i = 0; fetch->status && i < fetch->queue_count; i++)
+        if (jobq__round_has_work(&fetch->status[i], /* demand */ 0, /* min_priority */ 0,
+                                 fetch->now_ms) &&
+            has_fetched_unique_job(fetch, fetch->queues[i]))
+            return true;
+    return false;
+}
+
+/* Returns 1 if a unique job was fetched from a queue with deferred pushes, 0 if not, or an error
+ * code. */
 static int may_be_replaced(jobq__store *store, const jobq_exchange *fetch)
 {
     jobq_batch queues = {0};
-    bool must_query = false;
+    bool found = false;
     int rc;
 
-    /* A deferred push makes a round due, which the fetch has reported. That usually saves the query
-     * below. */
-    for (size_t i = 0; fetch->status && i < fetch->queue_count; i++)
-        must_query |= jobq__round_has_work(&fetch->status[i], /* demand */ 0, /* min_priority */ 0,
-                                           fetch->now_ms) &&
-                      has_fetched_unique_job(fetch, fetch->queues[i]);
-    rc = must_query ? jobq__store_deferred_queues(store, &queues) : 0;
-    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
-        rc = has_fetched_unique_job(fetch, record->queue);
+    if (!has_unique_job_with_round_due(fetch))
+        return 0;
+    rc = jobq__store_deferred_queues(store, &queues);
+    for (const jobq_record *record = queues.first; record && rc == 0 && !found;
+         record = record->next)
+        found = has_fetched_unique_job(fetch, record->queue);
     jobq__batch_free(&queues);
-    return rc;
+    return rc ? rc : found;
 }
 
+static void clear_fetch_results(jobq_exchange *fetch)
+{
+    fetch->out->first = fetch->out->last = NULL;
+    fetch->out->count = 0;
+    memset(fetch->status, 0, fetch->queue_count * sizeof(*fetch->status));
+}
+
+/* If a deferred push may replace a fetched job, this requeues all fetched jobs, applies the pushes
+ * and fetches again. Returns 0 or an error code. */
 int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
 {
-    jobq_exchange again = *fetch;
+    jobq_exchange second_fetch = *fetch; /* writes to the same `out` and `status` buffers */
     const int replaceable = may_be_replaced(store, fetch);
     int rc;
 
     if (replaceable <= 0)
         return replaceable;
-    /* Running the job could use outdated arguments, so all fetched jobs go back to their queues. */
     rc = jobq__return_jobs(store, fetch, /* queue_flags */ 0);
     if (rc < 0)
         return rc;
+    clear_fetch_results(fetch);
 
-    /* An "exchange" is one store call that both reports on earlier jobs and fetches new ones. The
-     * first call has made those reports, so the second one only fetches. */
-    fetch->out->first = fetch->out->last = NULL;
-    fetch->out->count = again.settle_count = again.running_count = 0;
-    memset(again.status, 0, again.queue_count * sizeof(*again.status));
+    /* The store call that fetches jobs (an "exchange") also reports the worker's finished and
+     * running jobs. The first call has reported them, so the second call must not. */
+    second_fetch.settle_count = second_fetch.running_count = 0;
     rc = jobq__deferred_apply(store, /* all queues */ jobq__slice(NULL, 0));
     if (rc >= 0)
-        rc = jobq__store_exchange(store, &again);
-    fetch->now_ms = again.now_ms;
-    fetch->next_due_ms = again.next_due_ms;
-    fetch->exhausted = again.exhausted;
-    fetch->skipped_locked = again.skipped_locked;
+        rc = jobq__store_exchange(store, &second_fetch);
+
+    fetch->now_ms = second_fetch.now_ms;
+    fetch->next_due_ms = second_fetch.next_due_ms;
+    fetch->exhausted = second_fetch.exhausted;
+    fetch->skipped_locked = second_fetch.skipped_locked;
     return rc;
 }

@@ -15,6 +15,9 @@
  * One bad input must not stop the queue. A round that fails is therefore repeated with the first
  * half of its inputs, and so on. If a single input still fails, it is set aside for a later retry
  * (txn/aside.h). If that fails too, all processes back off from the queue's rounds.
+ *
+ * `params` (round.h) holds both the arguments and the results of a round. In the results, `added`
+ * tells the worker that there may be new jobs to fetch, and `unfinished` asks for another round.
  */
 #include "orchestration/coordinator/round.h"
 
@@ -96,37 +99,38 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     return 0;
 }
 
-/* Handles the first `count` inputs and commits. If `rejected` is not NULL, the inputs are instead
- * set aside with its error. */
-static int attempt(runner *self, size_t count, const jobq__input *rejected)
+/* Handles the first `count` inputs and commits. `set_aside_reason` is normally NULL. Otherwise the
+ * inputs are not handled, but stored with that error for a later retry. */
+static int attempt(runner *self, size_t count, const jobq__input *set_aside_reason)
 {
     jobq__round_params *params = self->params;
-    const size_t size = sizeof(params->warning);
+    const size_t warning_size = sizeof(params->warning);
     jobq__round *round = &self->round;
 
     params->warning[0] = '\0';
     jobq__txn_fetch(&self->txn);
     jobq__txn_delete(&self->txn, failure_key(&self->txn));
-    jobq__inputs_begin(&self->inputs, count, rejected, round);
+    jobq__inputs_begin(&self->inputs, count, set_aside_reason, round);
 
-    /* Limits go first, because they cannot postpone their writes if the commit is full. */
+    /* A commit holds a limited number of writes. Limits go first, because they cannot leave any of
+     * their writes for the next round. */
     jobq__limits_run(round, &self->next_groups);
     params->added = jobq__deferred_run(round);
-    params->added += jobq__flows_run(round, &self->outbox, params->warning, size);
+    params->added += jobq__flows_run(round, &self->outbox, params->warning, warning_size);
     jobq__outbox_store(&self->outbox);
-    self->ticks = jobq__schedules_tick(round, params->warning, size);
+    self->ticks = jobq__schedules_tick(round, params->warning, warning_size);
 
-    jobq__inputs_end(&self->inputs, round, params->warning, size);
+    jobq__inputs_end(&self->inputs, round, params->warning, warning_size);
     return commit_round(&self->outbox, params);
 }
 
-static int attempt_again(runner *self, size_t count, const jobq__input *rejected)
+static int roll_back_and_attempt(runner *self, size_t count, const jobq__input *set_aside_reason)
 {
     jobq__error_clear();
     jobq__outbox_free(&self->outbox);
     jobq__txn_rollback(&self->txn);
     prefetch(self);
-    return attempt(self, count, rejected);
+    return attempt(self, count, set_aside_reason);
 }
 
 /* Whether the attempt has changed nothing and would probably fail again. JOBQ_EUNKNOWN does not
@@ -142,32 +146,40 @@ static jobq_slice copy_last_error(jobq__txn *txn)
     return jobq__txn_copy(txn, jobq__slice_text(jobq_error_message(jobq_error_last())));
 }
 
+/* Sets the first input aside with the error that it has just caused. Returns `attempt_error` if
+ * there is no memory to do so. */
+static int set_first_input_aside(runner *self, int attempt_error)
+{
+    const jobq__input reason = {.problem = copy_last_error(&self->txn),
+                                .is_unreadable = self->txn.has_unreadable_input};
+
+    return reason.problem.p ? roll_back_and_attempt(self, /* count */ 1, &reason) : attempt_error;
+}
+
 /* Processes the inputs, and after a failure tries again with fewer of them. Returns 0, or the error
  * of the last attempt. */
 static int run_attempts(runner *self)
 {
     size_t count = self->inputs.count;
-    int rc = attempt(self, count, /* rejected */ NULL);
+    int rc = attempt(self, count, /* set_aside_reason */ NULL);
 
-    /* A push or signal from an application's transaction (deferred.h) may need a job whose row is
-     * locked. The round then goes on without any of those inputs, so that they keep their order. */
+    /* Some inputs are "deferred" pushes and signals, which an application has made in its own
+     * transaction (deferred.h). JOBQ_EBUSY can mean that one of them must change a job whose row
+     * is locked. All deferred inputs are then left for a later round, to keep them in order. */
     if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
         self->params->found_lock = true;
         count = self->inputs.count;
-        rc = self->txn.error ? self->txn.error : attempt_again(self, count, /* rejected */ NULL);
+        rc = self->txn.error ? self->txn.error
+                             : roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
     }
 
     /* Halve the inputs until the round succeeds or one is left. The count is rounded up, so a round
-     * that began with one input also gets a second try before that is set aside. */
+     * that began with one input also gets a second try before giving up on it. */
     while (count > 0 && is_permanent_error(rc)) {
         count = (count + 1) / 2;
-        rc = attempt_again(self, count, /* rejected */ NULL);
-        if (count == 1 && is_permanent_error(rc)) {
-            const jobq__input rejected = {.problem = copy_last_error(&self->txn),
-                                          .is_unreadable = self->txn.has_unreadable_input};
-
-            return rejected.problem.p ? attempt_again(self, count, &rejected) : rc;
-        }
+        rc = roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
+        if (count == 1 && is_permanent_error(rc))
+            return set_first_input_aside(self, rc);
     }
     return rc;
 }
@@ -210,8 +222,9 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
 
 /* ---- delivering messages --------------------------------------------------------------------- */
 
-/* A commit changes only one queue, so a round stores its messages for other queues in its own, as a
- * transactional outbox (txn/outbox.h). After the commit, it does this for each destination:
+/* A job in queue A may belong to a batch that is stored in queue B, so B must be told when the job
+ * ends. A commit changes only one queue. A's round therefore commits the message to a transactional
+ * outbox in A (txn/outbox.h). After the commit, the round does this for each destination:
  *
  * 1. Append the messages to the destination's journal, oldest first.
  * 2. Run the destination's rounds, which process them, because that queue may have no worker.
@@ -227,131 +240,153 @@ enum {
 
 /* Returns the queue to which a message is addressed. The name is empty if the message's key is
  * damaged. */
-static jobq_slice destination_of(const jobq_kv *item)
+static jobq_slice destination_of(const jobq_kv *message)
 {
-    return jobq__outbox_destination_of(item->key);
+    return jobq__outbox_destination_of(message->key);
 }
 
 /* Returns the number of messages that were appended to the journal. The result is negative if the
  * sender must keep them, because the append failed or a failover could undo it. */
-static int append_messages(jobq__store *store, jobq__round_params *round, const jobq_kv *items,
+static int append_messages(jobq__store *store, jobq__round_params *sender, const jobq_kv *messages,
                            size_t count)
 {
     jobq__txn txn;
     int rc = 0;
 
-    jobq__txn_init(&txn, store, destination_of(items));
+    jobq__txn_init(&txn, store, destination_of(messages));
     if (txn.queue.n == 0)
         rc = jobq__error_set(JOBQ_EPROTO, "the message's key is damaged; run \"jobqueue doctor\"");
     for (size_t i = 0; i < count; i++)
-        if (items[i].value.n > 0) /* an empty message is only a reminder */
-            jobq__txn_append(&txn, items[i].value);
+        if (messages[i].value.n > 0) /* an empty message is only a reminder */
+            jobq__txn_append(&txn, messages[i].value);
     txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
     txn.commit.helps_to_drain = true; /* a store that is out of memory should still accept it */
     if (rc == 0 && txn.commit.message_count > 0)
         rc = jobq__txn_commit(&txn);
     if (rc < 0)
         jobq__format(
-            round->warning, sizeof(round->warning),
+            sender->warning, sizeof(sender->warning),
             "cannot advance the flows of queue \"%.*s\" into queue \"%s\", will try again: %s",
-            (int)round->queue.n, (const char *)round->queue.p, (const char *)txn.queue.p,
+            (int)sender->queue.n, (const char *)sender->queue.p, (const char *)txn.queue.p,
             jobq_error_message(jobq_error_last()));
     jobq__txn_free(&txn);
     return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
 }
 
-/* Runs rounds for `queue`, so that it processes the messages from `sender`. Returns true if that is
- * done or is left to an enclosing round's caller, and false if the sender must try again later. */
+/* Returns the round of `queue` that is on the call stack, or NULL. */
+static jobq__round_params *find_enclosing_round(jobq__round_params *params, jobq_slice queue)
+{
+    while (params && !jobq__slice_equal(params->queue, queue))
+        params = params->sender;
+    return params;
+}
+
+static jobq__round_params *outermost_round(jobq__round_params *params)
+{
+    while (params->sender)
+        params = params->sender;
+    return params;
+}
+
+/* Runs rounds for `queue`, so that it processes the messages from `sender`. Returns false if the
+ * sender must try again later. */
 static bool run_destination_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
 {
-    jobq__round_params round = {.queue = queue, .sender = sender};
-    jobq__round_params *outer = sender;
+    jobq__round_params destination = {.queue = queue, .sender = sender};
+    jobq__round_params *outermost = outermost_round(sender);
+    jobq__round_params *enclosing = find_enclosing_round(sender, queue);
 
     /* If queue A sends to B and B answers, a round of A is already on the call stack. Recursing
-     * might never end, so that round is marked as unfinished, which makes its caller run
-     * another. */
-    while (outer->sender && !jobq__slice_equal(outer->queue, queue))
-        outer = outer->sender;
-    if (jobq__slice_equal(outer->queue, queue)) {
-        outer->unfinished = true;
-        outer->status.due_at_ms = outer->now_ms;
+     * might never end, so the caller of A's round is asked to run another round instead. */
+    if (enclosing) {
+        enclosing->unfinished = true;
+        enclosing->status.due_at_ms = enclosing->now_ms;
         return true;
     }
 
-    /* `outer` is now the outermost round, which counts all nested ones. */
-    for (int i = 0; i < ROUNDS_PER_DESTINATION && outer->nested_rounds < MAX_NESTED_ROUNDS; i++) {
-        outer->nested_rounds++;
-        jobq__coordinator_run_round(store, &round);
-        if (round.warning[0])
-            memcpy(sender->warning, round.warning, sizeof(round.warning));
-        if (!round.committed || round.unreplicated)
+    for (int i = 0; i < ROUNDS_PER_DESTINATION && outermost->nested_rounds < MAX_NESTED_ROUNDS;
+         i++) {
+        outermost->nested_rounds++;
+        jobq__coordinator_run_round(store, &destination);
+        if (destination.warning[0])
+            memcpy(sender->warning, destination.warning, sizeof(destination.warning));
+        if (!destination.committed || destination.unreplicated)
             return false;
-        if (!round.unfinished)
+        if (!destination.unfinished)
             return true;
     }
     return false;
 }
 
-/* Delivers the messages for one destination, and adds the changes of their keys to `cleanup`. */
-static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq_kv *items,
+/* Delivers the messages for one destination, and adds their removal to `cleanup`. */
+static void deliver_to(jobq__txn *cleanup, jobq__round_params *sender, const jobq_kv *messages,
                        size_t count)
 {
-    const int appended = append_messages(cleanup->store, round, items, count);
-    const jobq_kv *last = &items[count - 1];
+    const int appended = append_messages(cleanup->store, sender, messages, count);
+    const jobq_kv *last = &messages[count - 1];
 
     if (appended < 0) {
-        round->unfinished = true;
+        sender->unfinished = true;
         return;
     }
 
-    round->added += (size_t)appended; /* the worker may also serve the destination */
-    for (const jobq_kv *item = items; item < last; item++)
-        jobq__txn_delete(cleanup, item->key);
-    if (run_destination_rounds(cleanup->store, round, destination_of(items))) {
+    sender->added += (size_t)appended; /* the worker may also serve the destination */
+    for (const jobq_kv *message = messages; message < last; message++)
+        jobq__txn_delete(cleanup, message->key);
+    if (run_destination_rounds(cleanup->store, sender, destination_of(messages))) {
         jobq__txn_delete(cleanup, last->key);
         return;
     }
-    round->unfinished = true;
+    sender->unfinished = true;
     /* The last message becomes the empty reminder, unless it already is one. */
     if (last->value.n > 0)
         jobq__txn_put(cleanup, last->key, jobq__slice_text(""));
 }
 
-/* Delivers the messages of this round and those that earlier rounds have left, and updates the
- * output in `round`. Whatever fails is repeated by a later round. */
-static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
+/* Returns the messages to deliver now, sorted by destination and then by age, or NULL if there are
+ * none. It merges the old messages that earlier rounds have left (outbox->stored) into the buffer
+ * of this round's new messages (outbox->written). */
+static const jobq_kv *merge_messages(jobq__outbox *outbox, jobq__round_params *sender,
+                                     size_t *count_out)
 {
-    jobq__buf *messages = &outbox->written;
-    jobq__txn cleanup;
-    jobq_kv *items;
-    size_t count;
-
-    /* If the outbox has more old messages than this round has read, the new ones must not overtake
-     * them. They are committed, so a later round delivers them. */
+    /* If this round could not read all old messages, the new messages must not overtake the unread
+     * ones. The new messages are committed, so a later round will deliver them. */
     if (outbox->stored.more) {
-        jobq__buf_reset(messages);
-        round->unfinished = true;
+        jobq__buf_reset(&outbox->written);
+        sender->unfinished = true;
     }
 
     if (outbox->stored.count > 0)
-        jobq__buf_add(messages, outbox->stored.items, outbox->stored.count * sizeof(*items));
-    round->unfinished |= messages->failed;
-    if (messages->n == 0 || messages->failed)
+        jobq__buf_add(&outbox->written, outbox->stored.items,
+                      outbox->stored.count * sizeof(jobq_kv));
+    sender->unfinished |= outbox->written.failed; /* out of memory */
+    if (outbox->written.n == 0 || outbox->written.failed)
+        return NULL;
+
+    *count_out = outbox->written.n / sizeof(jobq_kv);
+    qsort(outbox->written.p, *count_out, sizeof(jobq_kv), jobq__compare_kv_keys);
+    return (const void *)outbox->written.p;
+}
+
+/* Delivers the outbox, and updates the results in `sender`. A later round repeats what fails. */
+static void deliver_messages(jobq__outbox *outbox, jobq__round_params *sender)
+{
+    size_t count = 0;
+    const jobq_kv *messages = merge_messages(outbox, sender, &count);
+    jobq__txn cleanup;
+
+    if (!messages)
         return;
 
-    items = (void *)messages->p;
-    count = messages->n / sizeof(*items);
-    qsort(items, count, sizeof(*items), jobq__compare_kv_keys); /* by destination, then age */
-
-    /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
+    /* The cleanup needs no claim. At worst, a concurrent round delivers a message a second time. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
     cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     cleanup.commit.helps_to_drain = true;
     for (size_t start = 0, end = 0; start < count; start = end) {
         while (end < count &&
-               jobq__slice_equal(destination_of(&items[start]), destination_of(&items[end])))
+               jobq__slice_equal(destination_of(&messages[start]), destination_of(&messages[end])))
             end++;
-        deliver_to(&cleanup, round, &items[start], end - start);
+        deliver_to(&cleanup, sender, &messages[start], end - start);
     }
 
     if (cleanup.commit.write_count > 0)
@@ -425,6 +460,7 @@ static bool has_only_skipped_jobs(const jobq__round_params *params)
            params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
+/* Runs rounds for a worker that wants up to params->demand jobs from behind the queue's limits. */
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params)
 {
     enum { MAX_ROUNDS = 4 };

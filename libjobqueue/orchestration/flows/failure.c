@@ -3,6 +3,9 @@
  * Records why a flow (a chain, batch or graph) has failed. At the first failure, advance.c has
  * the job's id, name and error copied into the flow, because the dead job may be deleted. tasks.c
  * later adds them to the context of the `catch` callback, as failed_job_id, failed_error and so on.
+ *
+ * Values are built in the transaction's one scratch buffer. jobq__txn_encoder empties and returns
+ * the buffer, jobq__txn_encoded copies its contents, and jobq__txn_sealed also adds a checksum.
  */
 #include "orchestration/flows/failure.h"
 
@@ -16,9 +19,11 @@
 
 enum { ERROR_SIZE = sizeof(((jobq_flow_status *)NULL)->failed_error) };
 
+/* Returns the job's last error as "Class: message", cut to ERROR_SIZE. Without an error, it returns
+ * the reason why the job is dead, such as "cancelled", or a NULL slice if the job is not dead. */
 jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
 {
-    jobq__buf *whole = jobq__txn_encoder(txn);
+    jobq__buf *full_text = jobq__txn_encoder(txn);
     jobq__job_error error = {0};
     char text[ERROR_SIZE];
     size_t n;
@@ -26,18 +31,19 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
     if (job->error.p)
         jobq__job_error_read(job->error, &txn->batch.arena, &error);
     if (error.class_name.n > 0)
-        jobq__buf_addf(whole, "%s%s", (const char *)error.class_name.p,
+        jobq__buf_addf(full_text, "%s%s", (const char *)error.class_name.p,
                        error.message.n > 0 ? ": " : "");
     if (error.message.n > 0)
-        jobq__buf_add(whole, error.message.p, error.message.n);
-    if (whole->n == 0)
+        jobq__buf_add(full_text, error.message.p, error.message.n);
+    if (full_text->n == 0)
         return jobq__slice_text(job->state == JOBQ_DEAD ? jobq__reason_name(job->reason) : NULL);
     n = jobq__job_error_sanitize(text, sizeof(text) - 1, jobq__txn_encoded(txn));
     return jobq__txn_copy(txn, jobq__slice(text, n));
 }
 
-/* Stores the failed job's name, tags and arguments. The copied error outlasts the job, and a
- * request to erase data (api/admin/erase.c) needs them to find it. */
+/* Stores the failed job's name, tags and arguments. The flow's copy of the error may contain
+ * personal data. A request such as "erase all jobs tagged customer:7" (api/admin/erase.c) must find
+ * the copy even after the job has been deleted. */
 static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
                                   jobq_slice error)
 {
@@ -47,12 +53,14 @@ static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_re
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
+/* Returns the failure for an event which says that a job of the flow has died or was deleted. For a
+ * dead job, this reads the name and error from the store, and stores the job's description. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
-    jobq__flow_failure failure = {.job_id = event->job_id,
-                                  .key = event->key.p ? event->key
-                                                      : jobq__member_default_key(txn, event->index),
-                                  .error = jobq__slice_text("the job was deleted")};
+    /* The key identifies the job within its flow. */
+    const jobq_slice key = event->key.p ? event->key : jobq__member_default_key(txn, event->index);
+    jobq__flow_failure failure = {
+        .job_id = event->job_id, .key = key, .error = jobq__slice_text("the job was deleted")};
     const jobq_slice job_queue = event->data;
     jobq_batch found = {0};
     int rc;
@@ -68,43 +76,58 @@ jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event 
         failure.error = jobq__slice_text("the dead job could not be read");
     }
 
+    /* A failed read was handled above, but an error of the transaction must keep its message. */
     if (!txn->error)
         jobq__error_clear();
     jobq__batch_free(&found);
     return failure;
 }
 
-/* Adds a pair to the header's context, unless the key exists or the value is absent. `pairs` is a
- * writable pointer to that context, and has room for another pair. */
-static void add_context(jobq__header *header, jobq__pair *pairs, const char *key, jobq_slice value)
+/* Appends a pair, unless the key exists or the value is NULL. `pairs` must have room for it. */
+static void add_pair(jobq__pair *pairs, size_t *count, const char *key, jobq_slice value)
 {
-    for (size_t i = 0; i < header->context_count; i++)
+    for (size_t i = 0; i < *count; i++)
         if (jobq__slice_equal(pairs[i].key, jobq__slice_text(key)))
             return;
     if (value.p)
-        pairs[header->context_count++] = (jobq__pair){jobq__slice_text(key), value};
+        pairs[(*count)++] = (jobq__pair){jobq__slice_text(key), value};
 }
 
-jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push)
+/* Returns a copy of a job's header with the failure added to its context, the key-value pairs that
+ * the handler can read. A header that cannot be decoded is returned unchanged. */
+static jobq_slice header_with_failure(jobq__txn *txn, jobq_slice encoded_header,
+                                      const jobq__flow_failure *failure)
 {
     enum { ADDED_PAIRS = 4 };
     jobq__header header = {0};
-    const int rc = jobq__header_read(push.header, &txn->batch.arena, &header);
-    jobq__pair *pairs = jobq__txn_alloc(txn, (header.context_count + ADDED_PAIRS) * sizeof(*pairs));
+    int rc = jobq__header_read(encoded_header, &txn->batch.arena, &header);
+    size_t count = header.context_count;
+    jobq__pair *pairs = jobq__txn_alloc(txn, (count + ADDED_PAIRS) * sizeof(*pairs));
 
     if (rc == JOBQ_ENOMEM)
         jobq__txn_fail(txn, rc);
-    if (rc == 0 && pairs) {
-        if (header.context_count > 0)
-            memcpy(pairs, header.context, header.context_count * sizeof(*pairs));
-        header.context = pairs;
-        add_context(&header, pairs, "failed_job_id", failure->job_id);
-        add_context(&header, pairs, "failed_key", failure->key);
-        add_context(&header, pairs, "failed_name", failure->name);
-        add_context(&header, pairs, "failed_error", failure->error);
-        jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));
-        push.header = jobq__txn_encoded(txn);
-    }
+    if (rc != 0 || !pairs)
+        return encoded_header;
+
+    if (count > 0)
+        memcpy(pairs, header.context, count * sizeof(*pairs));
+    add_pair(pairs, &count, "failed_job_id", failure->job_id);
+    add_pair(pairs, &count, "failed_key", failure->key);
+    add_pair(pairs, &count, "failed_name", failure->name);
+    add_pair(pairs, &count, "failed_error", failure->error);
+    header.context = pairs;
+    header.context_count = count;
+
+    rc = jobq__header_write(jobq__txn_encoder(txn), &header);
+    if (rc < 0)
+        jobq__txn_fail(txn, rc);
+    return jobq__txn_encoded(txn);
+}
+
+/* Encodes `push`, the job that runs the flow's `catch` callback, with the failure attached. */
+jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push)
+{
+    push.header = header_with_failure(txn, push.header, failure);
     jobq__encode_push(jobq__txn_encoder(txn), &push);
     return jobq__txn_encoded(txn);
 }

@@ -8,11 +8,14 @@
  *   command again for each pool, and gets JOBQ_POOLS_ENDED when all have exited.
  * - A process that the supervisor started gets JOBQ_POOLS_SELECTED and the index of its pool, and
  *   goes on to run that worker.
- * - So does a child of that worker that loads the application itself (preload=false). Such a child
- *   is called "spawned".
+ * - With preload=false, that worker executes the command again for each of its children, instead
+ *   of only forking. Such a "spawned" child also gets JOBQ_POOLS_SELECTED and the pool's index.
  *
  * A single worker with --reload or rolling_restart also needs a supervisor. It runs as the
  * "unnamed" pool.
+ *
+ * jobq__channel_open connects a process to the supervisor that has started it. It returns the name
+ * of the pool that the supervisor has assigned to the process, or NULL without a supervisor.
  */
 #include "worker/pools/pools.h"
 
@@ -31,8 +34,8 @@ enum { LIST_SIZE = JOBQ__POOLS_MAX * JOBQ__POOL_NAME_SIZE };
 
 /* Tells the children of a pool with preload=false which pool they belong to. */
 static const char pool_variable[] = "JOBQUEUE_POOL";
-static bool is_selected; /* this process runs a named pool */
-static bool is_watched;  /* a supervisor watches the files that this process loads */
+static bool runs_named_pool;
+static bool is_watched; /* a supervisor watches the files that this process loads */
 
 static int check_name(const char *name)
 {
@@ -47,10 +50,25 @@ static int check_name(const char *name)
         JOBQ__POOL_NAME_SIZE - 1, name);
 }
 
+static size_t count_distinct(const char *const *names, size_t count)
+{
+    size_t distinct = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        size_t first_occurrence = 0;
+
+        while (strcmp(names[first_occurrence], names[i]) != 0)
+            first_occurrence++;
+        if (first_occurrence == i)
+            distinct++;
+    }
+    return distinct;
+}
+
+/* Validates the definition of one pool. Returns 0 or an error code. */
 int jobq_pool_check(const char *name, const char *const *queues, size_t count,
                     const jobq_conf *conf)
 {
-    size_t distinct = count ? 0 : 1; /* without queues, a pool serves the default one */
     int rc;
 
     jobq__error_clear();
@@ -58,39 +76,39 @@ int jobq_pool_check(const char *name, const char *const *queues, size_t count,
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count; i++) {
-        size_t first = 0;
-
         rc = jobq__check_queue(queues[i], strlen(queues[i]));
         if (rc < 0)
             return rc;
-        while (strcmp(queues[first], queues[i]) != 0)
-            first++;
-        if (first == i) /* not a duplicate */
-            distinct++;
     }
     if (conf->s.processes == 0)
         return jobq__error_invalid("processes",
                                    "option \"processes\" must be at least 1 in a pool, got \"0\"");
-    return jobq__worker_check_options(conf, distinct);
+    /* Without queues, a pool serves the default queue. */
+    return jobq__worker_check_options(conf, count ? count_distinct(queues, count) : 1);
 }
 
-/* Tells the supervisor which pools are configured now. Returns JOBQ_POOLS_SELECTED if they include
- * `pool`, for which this process was started. Otherwise it returns JOBQ_POOLS_ENDED with exit code
- * 0, and the supervisor starts the configured pools instead. */
-static int send_pools(const char *name_list, const char *pool, int *code_out)
+/* Tells the supervisor which pools are configured now. The supervisor never reloads the
+ * application, so only a restarted process can see that a deployment has added or removed a pool.
+ *
+ * Returns JOBQ_POOLS_SELECTED if `assigned_pool` still exists. If it was removed, this process has
+ * nothing to run, and gets JOBQ_POOLS_ENDED with exit code 0. */
+static int report_configured_pools(const char *name_list, const char *assigned_pool,
+                                   int *exit_code_out)
 {
     const int rc = jobq__channel_send("pools", name_list, strlen(name_list));
 
-    *code_out = 0;
+    *exit_code_out = 0;
     if (rc < 0)
         return rc;
-    return jobq__str_list_contains(name_list, pool, strlen(pool)) ? JOBQ_POOLS_SELECTED
-                                                                  : JOBQ_POOLS_ENDED;
+    return jobq__str_list_contains(name_list, assigned_pool, strlen(assigned_pool))
+               ? JOBQ_POOLS_SELECTED
+               : JOBQ_POOLS_ENDED;
 }
 
-static int supervise(const char *name_list, bool rolling, int *code_out)
+/* Acts as the supervisor until all pools have exited. Returns JOBQ_POOLS_ENDED or an error code. */
+static int supervise(const char *name_list, bool rolling, int *exit_code_out)
 {
-    const int rc = jobq__supervisor_run(name_list, rolling, /* files */ NULL, code_out);
+    const int rc = jobq__supervisor_run(name_list, rolling, /* files */ NULL, exit_code_out);
 
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
@@ -121,7 +139,7 @@ static int select_pool(const char *const *names, size_t count, const char *pool,
         if (strcmp(names[i], pool) != 0)
             continue;
         *index_out = (int)i;
-        is_selected = true;
+        runs_named_pool = true;
         return setenv(pool_variable, names[i], 1) == 0 ? JOBQ_POOLS_SELECTED : jobq__error_nomem();
     }
     return jobq__error_set(JOBQ_EUNSUPPORTED, "the child's worker is not one of the pools that "
@@ -132,7 +150,7 @@ static int select_pool(const char *const *names, size_t count, const char *pool,
  * JOBQ_POOLS_ENDED. */
 int jobq_pools_start(const char *const *names, size_t count, int *result_out)
 {
-    const char *pool = jobq__channel_open();
+    const char *assigned_pool = jobq__channel_open();
     char name_list[LIST_SIZE] = "";
     int rc;
 
@@ -142,10 +160,10 @@ int jobq_pools_start(const char *const *names, size_t count, int *result_out)
         return rc;
     if (jobq_worker_is_spawned())
         return select_pool(names, count, getenv(pool_variable), result_out);
-    if (!pool)
+    if (!assigned_pool)
         return supervise(name_list, /* rolling */ false, result_out);
-    rc = send_pools(name_list, pool, result_out);
-    return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, pool, result_out) : rc;
+    rc = report_configured_pools(name_list, assigned_pool, result_out);
+    return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, assigned_pool, result_out) : rc;
 }
 
 /* Implements --reload. The process that the user started becomes a supervisor that watches `paths`.
@@ -176,14 +194,16 @@ bool jobq__pools_is_watched(void)
  * rolling_restart and no supervisor yet, this process becomes the supervisor instead. */
 int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
 {
-    const char *pool = jobq__channel_open();
+    const char *assigned_pool = jobq__channel_open();
 
-    if (is_selected || jobq_worker_is_spawned())
+    if (runs_named_pool || jobq_worker_is_spawned())
         return JOBQ_POOLS_SELECTED;
-    if (pool)
-        return send_pools(JOBQ__UNNAMED_POOL, pool, code_out);
+    if (assigned_pool)
+        return report_configured_pools(JOBQ__UNNAMED_POOL, assigned_pool, code_out);
     if (!worker->run_conf->s.rolling_restart)
         return JOBQ_POOLS_SELECTED;
+
+    /* This process will only supervise, so it needs no connection to the store. */
     jobq_queue_disconnect(worker->queue);
     jobq__format(worker->stop_message, sizeof(worker->stop_message), "supervised worker exited");
     return supervise(JOBQ__UNNAMED_POOL, /* rolling */ true, code_out);

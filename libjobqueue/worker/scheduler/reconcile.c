@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * After a lost reply, compares the jobs that this worker knows of with those that the store has
- * reserved for it. Unknown reservations are requeued. A job that is no longer reserved has lost its
- * lease, or its settlement (acknowledgement) was executed after all.
+ * Brings a worker's table of jobs back in line with the store. If a connection breaks before the
+ * reply arrives, the worker cannot tell whether the store has executed the call. The worker then
+ * sets reconcile->needed, and jobq__reconcile_run lists the jobs that the store has reserved for
+ * this worker. The two sides can differ in three ways:
+ *
+ * - Only the store has a job: the reply to a fetch was lost. The job is requeued.
+ * - Only the worker has an unfinished job: the worker has lost the job's lease.
+ * - Only the worker has a finished job: the acknowledgement (settlement) may have been executed,
+ *   although its reply was lost. The job is reported with an unknown status, and freed.
  */
 #include "worker/scheduler/reconcile.h"
 
@@ -20,11 +26,12 @@ static bool contains(const jobq_batch *batch, jobq_lease_token token)
     return false;
 }
 
-/* Requeues the jobs in scheduler->scratch (the store's list of reservations) that this worker does
- * not know of. Returns 1 if they filled a whole call so that more may remain, otherwise 0 or an
- * error code. A job that another transaction has locked stays reserved, until
- * jobq__reconcile_compare_counts causes another try. */
-static int requeue_unknown_jobs(jobq__scheduler *scheduler)
+/* Requeues the `reserved` jobs that this worker does not know of, as many as fit into one store
+ * call. Returns their number, or an error code.
+ *
+ * The store skips a job whose row another transaction has locked. jobq__reconcile_compare_counts
+ * later notices the extra reservation, and requests another reconciliation. */
+static int requeue_unknown_jobs(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
                               .lease_ms = scheduler->settings->lease_ms,
@@ -32,11 +39,11 @@ static int requeue_unknown_jobs(jobq__scheduler *scheduler)
                               .skip_locked = true};
     int rc;
 
-    for (const jobq_record *record = scheduler->scratch.first;
+    for (const jobq_record *record = reserved->first;
          record && exchange.settle_count < scheduler->settlements->max; record = record->next) {
         if (jobq__jobs_find(scheduler, record->token))
             continue;
-        scheduler->settlements->items[exchange.settle_count++] = jobq__settlement_requeue(record);
+        exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
     }
     if (exchange.settle_count == 0)
         return 0;
@@ -44,28 +51,29 @@ static int requeue_unknown_jobs(jobq__scheduler *scheduler)
     rc = jobq__store_exchange(scheduler->store, &exchange);
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
+
+    /* The jobs are ready again. Jobs that run `failed` callbacks are polled for separately. */
     jobq__scheduler_request_fetch(scheduler);
-    scheduler->input.hooks.poll = true; /* some of the jobs may be `failed` callbacks */
+    scheduler->input.hooks.poll = true;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
-    return exchange.settle_count == scheduler->settlements->max;
+    return (int)exchange.settle_count;
 }
 
-/* Handles this worker's jobs that are missing from the store's list in scheduler->scratch. An
- * unfinished one has lost its lease. If a finished one was acknowledged in a call whose reply was
- * lost (maybe_settled), it is reported with an unknown status and freed. */
-static void handle_unreserved_jobs(jobq__scheduler *scheduler)
+/* Handles the worker's jobs that are missing from `reserved`, the store's list. */
+static void handle_unreserved_jobs(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
     for (size_t i = 0; i < scheduler->jobs->capacity; i++) {
         jobq__inflight *inflight = &scheduler->jobs->entries[i];
 
         if (inflight->phase == JOBQ__INFLIGHT_FREE || inflight->lost ||
-            contains(&scheduler->scratch, inflight->delivery->token))
+            contains(reserved, inflight->delivery->token))
             continue;
         if (inflight->phase != JOBQ__INFLIGHT_ENDED) {
-            /* The application may have completed the job in its own transaction. */
+            /* A handler can ask for a "done statement", SQL that completes the job in the
+             * application's own transaction. Such a job is expected to vanish while it runs. */
             if (!jobq__jobs_has_done_statement(scheduler, inflight))
                 jobq__jobs_lose_lease(scheduler, inflight);
-        } else if (inflight->maybe_settled) {
+        } else if (inflight->maybe_settled) { /* its acknowledgement got no reply */
             jobq__arena_reset(&scheduler->arena);
             inflight->status = JOBQ_EUNKNOWN;
             jobq__settlement_complete(scheduler, inflight);
@@ -75,25 +83,31 @@ static void handle_unreserved_jobs(jobq__scheduler *scheduler)
 
 void jobq__reconcile_run(jobq__scheduler *scheduler)
 {
-    int rc;
+    jobq_batch *reserved = &scheduler->scratch;
+    int rc, requeued;
 
-    jobq__batch_reset(&scheduler->scratch);
+    jobq__batch_reset(reserved);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &scheduler->scratch);
+    rc = jobq__store_list_reserved(scheduler->store, scheduler->id, reserved);
     if (rc < 0) {
         jobq__outage_record_failure(scheduler, rc);
         return;
     }
-    rc = requeue_unknown_jobs(scheduler);
-    if (rc < 0)
+
+    requeued = requeue_unknown_jobs(scheduler, reserved);
+    if (requeued < 0)
         return;
-    handle_unreserved_jobs(scheduler);
-    jobq__control_apply_cancellations(scheduler, &scheduler->scratch);
-    scheduler->reconcile->needed = rc > 0;
+    handle_unreserved_jobs(scheduler, reserved);
+    /* The store's list also shows which jobs have a cancel request. */
+    jobq__control_apply_cancellations(scheduler, reserved);
+
+    /* If the requeued jobs have filled a whole call, more may remain. */
+    scheduler->reconcile->needed = requeued > 0 && (size_t)requeued == scheduler->settlements->max;
     scheduler->reconcile->count_mismatches = 0;
 }
 
-/* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
+/* Each lease renewal reports how many jobs the store has reserved for this worker. Requests a
+ * reconciliation if the worker's own count differs twice in a row. */
 void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved)
 {
     const size_t local = jobq__jobs_count(scheduler);
@@ -106,7 +120,8 @@ void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved
 
 /* A fetch that timed out here may still be executed by the store later, even after the
  * reconciliation that followed the timeout. It then reserves jobs that this worker does not know
- * of. So reconcile once more when the worker has no jobs, before it treats the queues as empty. */
+ * of. The failed fetch therefore also sets `when_idle`, which requests a second reconciliation once
+ * the worker has no jobs, before it treats the queues as empty. */
 void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
 {
     if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)

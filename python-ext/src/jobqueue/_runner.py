@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-import functools
 import inspect
 import os
 import warnings
 import weakref
-from collections.abc import Awaitable, Callable, Generator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -39,18 +38,24 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
     loop.close()
 
 
-def _run_in_executor(
-    runner: Callable[[], Runner | None], run: Callback, executor: Any, func: Callback, *args: Any
-) -> Any:
-    """Wraps loop.run_in_executor() to notice a cancelled call, which keeps running in a thread."""
+def _watch_for_abandoned_threads(loop: Any, runner_ref: weakref.ref[Runner]) -> None:
+    """Wraps loop.run_in_executor() to tell the Runner when such a call is cancelled.
 
-    def done(future: asyncio.Future[Any]) -> None:
-        if future.cancelled() and (owner := runner()):
-            owner._abandoned_thread = True
+    If a job times out in `await asyncio.to_thread(upload)`, the task ends but upload() keeps
+    running. The reference is weak so that the loop does not keep the Runner alive.
+    """
+    original = loop.run_in_executor
 
-    future = run(executor, func, *args)
-    future.add_done_callback(done)
-    return future
+    def on_done(future: asyncio.Future[Any]) -> None:
+        if future.cancelled() and (runner := runner_ref()):
+            runner._abandoned_thread = True
+
+    def run_in_executor(executor: Any, func: Callback, *args: Any) -> Any:
+        future = original(executor, func, *args)
+        future.add_done_callback(on_done)
+        return future
+
+    vars(loop)["run_in_executor"] = run_in_executor
 
 
 class Runner:
@@ -60,8 +65,8 @@ class Runner:
         self._core = core
         # Whether an interrupt has cancelled the job's task. Attempt.run() reads and resets it.
         self.cancelled = False
-        # Set while a coroutine calls Worker.run_next(). Its event loop is then blocked, and no
-        # other can run in this thread, so nothing can be awaited.
+        # Set while the application calls Worker.run_next() from a coroutine. A thread can run only
+        # one event loop, so the private loop cannot start, and nothing can be awaited.
         self.blocks_caller_loop = False
         # Whether async code has run. The worker resets it before each job, and reads it to decide
         # whether to look for open transactions in Django's thread for async code.
@@ -106,11 +111,13 @@ class Runner:
             return self._core.call(loop.run_until_complete, (task,))
         finally:
             self._core.set_cancel_callback(None)
-            # If a signal handler has raised in the loop's own code, the task would otherwise
-            # continue during the next job.
-            if task.cancel():
+            # An exception from a signal handler can end run_until_complete() before the task has
+            # finished. The task must end now, or it would continue during the next job.
+            was_unfinished = task.cancel()
+            if was_unfinished:
                 self._core.call(loop.run_until_complete, (task,))
-            # Libraries keep their clients in context variables, which must outlive the task.
+            # The task ran in a copy of the context. Its variables are copied back, so that later
+            # jobs can use, for example, a database client that an async listener has stored there.
             for variable, current in context.items():
                 variable.set(current)
 
@@ -127,19 +134,23 @@ class Runner:
             job._set_cooperative()
 
     def event_loop(self) -> asyncio.AbstractEventLoop:
-        """Returns the private loop, which is replaced if a handler has closed it."""
+        """Returns the private loop, ready to run. A loop that a handler has closed is replaced."""
         if self._loop is None or self._loop.is_closed():
             loop = self._loop = asyncio.new_event_loop()  # follows the policy, such as uvloop's
-            run = functools.partial(_run_in_executor, weakref.ref(self), loop.run_in_executor)
-            vars(loop)["run_in_executor"] = run
+            _watch_for_abandoned_threads(loop, weakref.ref(self))
             asyncio.set_event_loop(loop)
             weakref.finalize(self, _close_quietly, loop, os.getpid())
         else:
-            # An interrupted run_until_complete() can leave a callback that would stop the loop
-            # during the next job. stop() and run_forever() run one iteration, which consumes it.
-            self._loop.stop()
-            self._core.call(self._loop.run_forever, ())
+            self._discard_pending_stop(self._loop)
         return self._loop  # type: ignore[no-any-return]
+
+    def _discard_pending_stop(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Runs one iteration of the loop, to use up a leftover callback that stops the loop.
+
+        An interrupted run_until_complete() can leave such a callback, which would end the next job.
+        """
+        loop.stop()
+        self._core.call(loop.run_forever, ())
 
     def forget_loop(self) -> None:
         """Keeps a forked child from using the master's loop, whose descriptors it would share."""
@@ -173,14 +184,11 @@ class Runner:
         process waits before it tries again. A `looping` listener that returns False keeps jobs from
         starting until the next such event.
         """
-        calls_to_make = self._each_listener(listeners, event, stop_on_error)
-        try:
-            listener = next(calls_to_make)
-            while True:
-                listener = calls_to_make.send(self.call(listener, event))
-        except StopIteration as end:
-            error: BaseException | None = end.value
-            return error
+        for listener in list(listeners):
+            error = self._handle_listener_result(self.call(listener, event), event, stop_on_error)
+            if error is not None:
+                return error
+        return None
 
     async def acall(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """call() for code that already runs on the event loop."""
@@ -194,44 +202,43 @@ class Runner:
         except BaseException as error:  # must not affect the other jobs
             ok, value = False, error
         try:
-            if os.getpid() != pid:  # a process forked by the application has returned
+            # If the function has called os.fork(), the child must not go on as a second worker.
+            if os.getpid() != pid:
                 exit_fork(None if ok else value)
             return ok, value
         finally:
-            del value
+            del value  # avoids a reference cycle, as in call()
 
     async def afire(
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
         """fire() for code that already runs on the event loop."""
-        calls_to_make = self._each_listener(listeners, event, stop_on_error)
-        try:
-            listener = next(calls_to_make)
-            while True:
-                listener = calls_to_make.send(await self.acall(listener, event))
-        except StopIteration as end:
-            error: BaseException | None = end.value
-            return error
-
-    def _each_listener(
-        self, listeners: Sequence[Callback], event: Event, stop_on_error: bool
-    ) -> Generator[Callback, tuple[bool, Any], BaseException | None]:
-        """Yields each listener to fire() or afire(), which calls it and sends back the result."""
         for listener in list(listeners):
-            ok, value = yield listener
-            if ok:
-                if value is False and event.name == "looping":
-                    self._core.veto()
-            elif stop_on_error or isinstance(value, SystemExit):
-                error: BaseException = value
+            error = self._handle_listener_result(
+                await self.acall(listener, event), event, stop_on_error
+            )
+            if error is not None:
                 return error
-            elif event.name in ("looping", "child.started"):
-                error = value
-                cause = f"{class_name(type(error))}: {message_of(error)}"
-                is_first_failure = self._core.back_off(cause.encode(errors="replace"))
-                if is_first_failure:
-                    log_exception(f"a listener of {event.name}", error)
-                return error
-            else:
-                log_exception(f"a listener of {event.name}", value)
+        return None
+
+    def _handle_listener_result(
+        self, result: tuple[bool, Any], event: Event, stop_on_error: bool
+    ) -> BaseException | None:
+        """Applies the rules of fire(). Returns the exception that ends the calls, or None."""
+        ok, value = result
+        if ok:
+            if value is False and event.name == "looping":
+                self._core.veto()  # no job starts until the next `looping` event
+            return None
+
+        error: BaseException = value
+        if stop_on_error or isinstance(error, SystemExit):
+            return error
+        if event.name in ("looping", "child.started"):
+            cause = f"{class_name(type(error))}: {message_of(error)}"
+            is_first_failure = self._core.back_off(cause.encode(errors="replace"))
+            if is_first_failure:
+                log_exception(f"a listener of {event.name}", error)
+            return error
+        log_exception(f"a listener of {event.name}", error)
         return None

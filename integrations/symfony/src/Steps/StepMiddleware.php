@@ -28,11 +28,15 @@ use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
 use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 
 /**
- * Tells the service Steps which message is being handled, and suspends that message if its handler has to wait, for
- * example in Steps::sleep() or after throwing Throttled. A suspended message returns to the store without using a
- * retry, and its handler runs again later. It is also suspended to run its undos, the functions that reverse steps.
+ * Lets a message handler pause and continue later.
  *
- * A step is a part of a handler whose result is stored with the job. A dead job has failed permanently.
+ * With the service Steps, a handler can charge a card, sleep for a day and then ship an order. The result of each such
+ * step is stored with the job. At the sleep, this middleware suspends the message: it returns to the store without
+ * using a retry. A day later the handler runs again, and skips the stored steps. A handler that throws Throttled is
+ * suspended in the same way.
+ *
+ * A step can have an undo, such as a refund. If the job fails for good or is cancelled, the message is suspended, and
+ * later runs execute the undos. Only then does Messenger see the failure.
  *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
@@ -41,6 +45,9 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
  */
 final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 {
+    // These properties tell the service Steps what is running. This class sets only $envelope. Steps and
+    // SuspensionBoundary set the others.
+
     /** The message from a jobqueue transport that is being handled. */
     public ?Envelope $envelope = null;
 
@@ -63,18 +70,20 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        // The worker dispatches a suspended message again, to flush what it takes for a batch.
+        // Messenger flushes a batch handler by dispatching its message again. A suspended message must not run then.
         if ($envelope->last(NoAutoAckStamp::class)?->getHandlerDescriptor()->getBatchHandler() === $this) {
             return $envelope;
         }
+        $isNestedDispatch = $this->envelope !== null;
         $isNewDelivery =
-            !$this->envelope &&
+            !$isNestedDispatch &&
             $envelope->last(ConsumedByWorkerStamp::class) &&
             !$envelope->last(FlushBatchHandlersStamp::class);
         if (!$isNewDelivery) {
             return $stack->next()->handle($envelope, $stack);
         }
-        // This stamp marks a copy from a failure transport. The original job has the steps, so it is retried instead.
+        // A failure transport delivers a copy of the failed message. The stored steps belong to the original job, so
+        // the original is retried instead of the copy.
         $dead = $envelope->last(DeadJobStamp::class);
         if ($dead) {
             $this->requeueOriginal($dead);
@@ -100,50 +109,58 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
      */
     private function handleOrSuspend(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
     {
-        $levels = $this->connections->nestingLevels();
+        $transactionLevels = $this->connections->nestingLevels();
         // The callback must not capture $job or $stamp. That reference cycle would keep the job reserved after its
         // envelope has been dropped.
-        JobInternals::guardSteps($job, fn(string $step) => $this->assertStepAllowed($step, $levels));
+        JobInternals::guardSteps($job, fn(string $step) => $this->assertStepAllowed($step, $transactionLevels));
 
         $throttled = null;
         try {
-            $result = $stack->next()->handle($envelope, $stack);
+            $handled = $stack->next()->handle($envelope, $stack);
         } catch (\Throwable $e) {
-            $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
+            $handled = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
             $errors = $e instanceof HandlerFailedException ? $e->getWrappedExceptions(recursive: true) : [$e];
             $throttled = current(array_filter($errors, static fn($error) => $error instanceof Throttled)) ?: null;
             $continuesLater = $throttled || $job->isSuspended() || self::suspendIfCancelled($stamp, $job, $e);
             if (!$continuesLater) {
                 throw $e;
             }
-            $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
-            $isOnlyThrottled = $throttled && count($errors) === 1;
-            $this->logger->log(
-                $isOnlyThrottled ? 'debug' : 'error',
-                'A handler of the suspended message {id} failed, ' .
-                    'and will run again when the message continues: {error}',
-                $context,
-            );
+            $this->logSuppressedError($job, $e, isOnlyThrottled: $throttled && count($errors) === 1);
         }
 
-        $isSuspended = $job->isSuspended();
-        if ($isSuspended || !$throttled) {
-            // If this throws although the handler has returned normally, a retry must not skip that handler. It
-            // therefore gets the original envelope, which lacks the new HandledStamp.
-            self::failIfUndosEnded($isSuspended ? $result : $envelope, $stamp, $job);
-        }
-        // The job is asked again, because the call above may have suspended it.
-        if (!$throttled && !$job->isSuspended() && !$stamp->endsCancelled) {
-            return $result;
+        if ($job->isSuspended()) {
+            self::applyUndoState($handled, $stamp, $job);
+        } elseif (!$throttled) {
+            // The handler has returned normally, so $handled has a HandledStamp. A failure must carry the original
+            // envelope instead, or a manual retry would skip the handler.
+            self::applyUndoState($envelope, $stamp, $job);
         }
 
-        $stamp->transport->suspend($stamp, $result, $throttled);
+        $returnsToStore = $throttled || $job->isSuspended() || $stamp->endsCancelled;
+        if (!$returnsToStore) {
+            return $handled;
+        }
+        $this->returnToStore($handled, $stamp, $job, $throttled);
+
+        return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
+    }
+
+    private function logSuppressedError(Job $job, \Throwable $error, bool $isOnlyThrottled): void
+    {
+        $this->logger->log(
+            $isOnlyThrottled ? 'debug' : 'error',
+            'A handler of the suspended message {id} failed, and will run again when the message continues: {error}',
+            ['id' => $job->id, 'error' => $error->getMessage(), 'exception' => $error],
+        );
+    }
+
+    private function returnToStore(Envelope $envelope, JobStamp $stamp, Job $job, ?Throttled $throttled): void
+    {
+        $stamp->transport->suspend($stamp, $envelope, $throttled);
         $this->connections->resetManagers(clear: true); // Symfony does this only after a handled or failed message.
         $this->logger->info($stamp->endsCancelled ? 'Message {id} has been undone.' : 'Message {id} is suspended.', [
             'id' => $job->id,
         ]);
-
-        return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
     }
 
     /**
@@ -152,24 +169,26 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
      */
     private static function suspendIfCancelled(JobStamp $stamp, Job $job, \Throwable $error): bool
     {
-        // Job::isCancelled() may be a second out of date, so the store is asked if this run has declared an undo.
-        // Otherwise only an earlier delivery can have left undos. `fence` counts the deliveries.
-        $wasDeliveredBefore = $job->fence > 1;
-        $isCancelled = $stamp->hasUndos
-            ? $stamp->transport->isCancelled($job->id)
-            : $wasDeliveredBefore && $job->isCancelled();
+        if ($stamp->hasUndos) {
+            // This run has reached a step with an undo. Job::isCancelled() may be a second old, so ask the store.
+            $isCancelled = $stamp->transport->isCancelled($job->id);
+        } else {
+            // Only an earlier delivery can have left undos. `fence` counts the deliveries.
+            $isCancelled = $job->fence > 1 && $job->isCancelled();
+        }
 
         return $isCancelled && JobInternals::suspendToUndo($job, $error);
     }
 
     /**
-     * Fails the message without a retry if its undos have finished, or one of them has failed for good. It may instead
-     * suspend the job, to undo a step whose failure the handler has caught.
+     * Acts on the state of the job's undos after the handlers. For most jobs it does nothing. Otherwise:
      *
-     * A job that was dead before it was cancelled must not be reported to Messenger a second time. For it, this only
-     * sets `endsCancelled`. The caller then releases the job, and the extension makes it dead again.
+     * - The handler has caught the failure of a step that must be undone: checkUndos() suspends the job.
+     * - All undos have run, or one has failed for good: the message fails without a retry.
+     * - All undos have run because someone has cancelled a job that had already failed (`wasDead`): Messenger must not
+     *   see a second failure. `endsCancelled` makes the caller return the job to the store, where it is dead again.
      */
-    private static function failIfUndosEnded(Envelope $envelope, JobStamp $stamp, Job $job): void
+    private static function applyUndoState(Envelope $envelope, JobStamp $stamp, Job $job): void
     {
         try {
             JobInternals::checkUndos($job);
@@ -191,37 +210,52 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
      * Throws if a step must not be stored now. Only one handler of a message may use steps, because they belong to the
      * job, so that a second handler would get the first one's results.
      *
-     * @param array<string, int> $levels each Doctrine connection's transaction nesting level before the handlers
+     * @param array<string, int> $transactionLevels each Doctrine connection's nesting level before the handlers
      */
-    private function assertStepAllowed(string $step, array $levels): void
+    private function assertStepAllowed(string $step, array $transactionLevels): void
     {
         $stamp = $this->envelope?->last(JobStamp::class);
         if ($stamp?->failedWith) {
+            // The handler has caught the exception of Steps::fail(), and tries to go on.
             throw $stamp->failedWith;
         }
-        $handler = $stamp?->handler;
-        $open = array_keys(
+        $openConnections = array_keys(
             array_filter(
                 $this->connections->nestingLevels(),
-                static fn(int $level, string $name) => $level > $levels[$name],
+                static fn(int $level, string $name) => $level > $transactionLevels[$name],
                 ARRAY_FILTER_USE_BOTH,
             ),
         );
-        $problem = match (true) {
-            !$stamp || !$handler => 'only a message handler can use steps',
-            $handler->getBatchHandler() !== null => 'a batch handler cannot use steps',
-            ($stamp->stepHandler ??= $handler->getName()) !== $handler->getName()
-                => "only one handler of a message can use steps, but both $stamp->stepHandler " .
-                "and {$handler->getName()} do. Dispatch a separate message for each",
-            $open !== [] => "a transaction is open on the connection \"$open[0]\", " .
-                'and a rollback would not undo the stored step. ' .
-                'Use a bus without the middleware doctrine_transaction, ' .
-                'and begin and commit each transaction inside a step',
-            default => null,
-        };
-        if ($problem !== null) {
-            throw new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
+
+        $handler = $stamp?->handler;
+        if (!$stamp || !$handler) {
+            throw self::stepError($step, 'only a message handler can use steps');
         }
+        if ($handler->getBatchHandler() !== null) {
+            throw self::stepError($step, 'a batch handler cannot use steps');
+        }
+        $stamp->stepHandler ??= $handler->getName(); // remembers the first handler that uses a step
+        if ($stamp->stepHandler !== $handler->getName()) {
+            throw self::stepError(
+                $step,
+                "only one handler of a message can use steps, but both $stamp->stepHandler " .
+                    "and {$handler->getName()} do. Dispatch a separate message for each",
+            );
+        }
+        if ($openConnections !== []) {
+            throw self::stepError(
+                $step,
+                "a transaction is open on the connection \"$openConnections[0]\", " .
+                    'and a rollback would not undo the stored step. ' .
+                    'Use a bus without the middleware doctrine_transaction, ' .
+                    'and begin and commit each transaction inside a step',
+            );
+        }
+    }
+
+    private static function stepError(string $step, string $problem): UnrecoverableMessageHandlingException
+    {
+        return new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
     }
 
     private function requeueOriginal(DeadJobStamp $dead): void

@@ -1,56 +1,51 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records the outcome of reserved jobs in one queue. A settlement is one change to a reserved job,
--- such as done, retry or dead. The script has three steps:
+-- Records what a worker reports about the jobs that it has reserved in one queue. Each report, such
+-- as "done" or "retry in 5 seconds", is called a settlement.
+--
+-- A queue has one Redis stream for each priority. A reserved job is a stream entry that is pending
+-- for the worker in the consumer group GROUP. The script has three steps:
 --
 --   1. Reject the settlements of jobs that the worker no longer holds, and classify the others.
---   2. Delete the stream entries. That is all that an ordinary completed job needs.
---   3. Store the jobs that are retried, dead or kept, and apply the remaining settlements.
+--   2. Delete the stream entries. An ordinary completed job needs nothing more.
+--   3. Apply the complex settlements, such as a retry, which stores the job again.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
 --   ARGV[2]    1 to return when maintenance is next due
 --   ARGV[3]    number of streams
---   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements,
---              number of those that need the stored job; then for each settlement: entry id,
---              delivery count * RDS_OP_RANGE + operation, and the operation's data
---   then       for each failure-hook job: index of its settlement (from 0), and its push item
---              (includes/push_item.lua)
+--   ARGV[4..]  for each stream:
+--                priority, lowest entry id, highest entry id, number of settlements, number of
+--                jobs that must be read; and then for each settlement:
+--                  entry id, delivery count * RDS_OP_RANGE + operation, the operation's data
+--   then       for each failure hook (a new job that runs the `failed` callback of a dead job):
+--                index of the dead job's settlement (from 0), the new job (includes/push_item.lua)
 --
 -- Returns a flat list:
 --   - the current time
 --   - when maintenance is next due (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
--- The operations (RDS_OP_*; ../constants.h has the details) are:
---   DELETE_*           done; the four variants differ in how much there is to clean up
---   RETAIN*            done, but kept for `operand` milliseconds; a TOMBSTONE has no body
---   RETRY              run again after `operand` milliseconds
---   AWAIT              the same, but only delayed while the job waits for an attachment
---   MARK_DEAD          failed for good; `operand` combines the reason and the retention
---   BLOCK              wait until a concurrency or rate limit lets the job run
---   REQUEUE*           give the job back, at its old position
---   PROGRESS, STARTED  still reserved; store its progress, or that it has started
---   RELEASE_KEY        still reserved; release its unique key
+-- The operations (RDS_OP_* in ../constants.h) are:
+--   DELETE_PLAIN        done
+--   DELETE_WITH_DETAIL  done, and the job may have fields in :detail
+--   DELETE_WITH_KEY     done, and the job may hold a unique key
+--   DELETE_COORDINATED  done, and a limit, batch or chain must be told
+--   RETAIN*             done, but kept for a while; a TOMBSTONE is kept without its body
+--   RETRY               run again after a delay
+--   AWAIT               run again when a signal arrives, or after a timeout
+--   MARK_DEAD           failed for good
+--   BLOCK               wait until a concurrency or rate limit lets the job run
+--   REQUEUE*            give the job back, at its old position
+--   PROGRESS, STARTED   still reserved; store its progress, or that it has started
+--   RELEASE_KEY         still reserved; release its unique key
 --
--- The data of RETAIN* to REQUEUE* in this list is called "changes". It consists of an 8-byte
--- `operand`, the job's eight counters (includes/metadata.lua), and four optional strings: error,
--- history entry, result and group. Each string is preceded by a byte that is 1 if it is present,
--- and by its 4-byte length. The changes of a retry may be followed by a revision: the new priority
--- (1 byte), the optional strings group and header, and the body. settle.c writes this format.
---
--- Terms:
---   failure hook   a job that runs the callback for a job that has become dead
---   details        a job's error, history and result, in the hash :detail
---   delivery data  a reserved job's cancel request, progress and start flag, in the hash :delivery
---   attachments    values stored with a job, such as saved step results and signals
---   rescued        made ready again because the lease of the job's worker expired
---   route          a store-wide mapping from a job id to its queue
---   group          a name, such as a customer, that jobs share for limits (GROUP is unrelated: it
---                  is the streams' consumer group)
---   admission      flags that say how a job counts against concurrency and rate limits, or 0
---   journal        the queue's log of job events, from which workers update limits and flows;
---                  journal_change() takes a job's old and new admission
+-- A stream entry cannot be changed, so other keys of the queue hold the rest of a job's state:
+--   :ids       the job's location, which is "priority:entry id"
+--   :detail    its error, history and result
+--   :delivery  its cancel request, progress and start flag, while it is reserved
+--   :rescued   its counters, if it was recovered from a worker whose lease expired
+--   :attached  an index of the jobs that have attachments: saved step results and signals
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -68,19 +63,25 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
+-- The data of RETAIN*, RETRY, AWAIT, MARK_DEAD, BLOCK and REQUEUE*, as settle.c writes it:
+--   i8         the operand, a number whose meaning depends on the operation (see apply_changes)
+--   c64        the job's eight counters (includes/metadata.lua)
+--   4 x BI4c0  error, history entry, result and group, each as: 1 if present, length, bytes
 local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
+-- A revision follows the changes if a framework gives the retry a new payload. It has the priority,
+-- the optional strings group and header, and then the body.
 local REVISION_FORMAT = '<BBI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
-local stream_count, arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
+local stream_count, next_arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
 
 -- Few queues have cancel requests, progress, waiting clients, attachments or rescued jobs, so one
 -- command checks for all.
-local has_extras = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters',
+local uses_rare_features = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters',
     queue .. ':attached', queue .. ':rescued') > 0
-local must_notify = has_extras and has_waiters(queue)
-local may_have_delivery_data = has_extras and call('EXISTS', queue .. ':delivery') == 1
-local any_has_attachments = has_extras and call('EXISTS', queue .. ':attached') == 1
+local must_notify = uses_rare_features and has_waiters(queue)
+local may_have_delivery_data = uses_rare_features and call('EXISTS', queue .. ':delivery') == 1
+local any_has_attachments = uses_rare_features and call('EXISTS', queue .. ':attached') == 1
 
 -- Maps the worker's pending entries in an id range to their delivery counts.
 local function read_delivery_counts(stream, from, to, page_size)
@@ -101,22 +102,22 @@ end
 -- Reads consecutive entries with one command, and maps their ids to their fields. The jobs that a
 -- worker completes together are usually adjacent in their stream.
 local function read_ahead(stream, from, to, count)
-    local fields_of, entries = {}, call('XRANGE', stream, from, to, 'COUNT', count)
+    local entries_by_id, entries = {}, call('XRANGE', stream, from, to, 'COUNT', count)
     for i = 1, #entries do
-        fields_of[entries[i][1]] = entries[i][2]
+        entries_by_id[entries[i][1]] = entries[i][2]
     end
-    return fields_of
+    return entries_by_id
 end
 
--- Adds the stored `job`, its `meta` and its `id` to a settlement that needs them. `fields` is the
--- stream entry if it was read ahead. Returns false if the entry was deleted manually.
-local function load_job(settlement, stream, fields)
+-- Sets settlement.job, .meta (both still encoded) and .id from the stream entry. `fields` is the
+-- entry if read_ahead() has fetched it. Returns false if someone has deleted the entry manually.
+local function load_job_if_needed(settlement, stream, fields)
     local op = settlement.op
     local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED
     if fields then
         settlement.job, settlement.meta = decode_entry(fields)
     elseif op == RDS_OP_PROGRESS or (is_requeue and settlement.data == '') then
-        return true
+        return true -- these operations need only the entry id
     else
         settlement.job, settlement.meta = read_entry(stream, settlement.entry_id)
     end
@@ -131,34 +132,38 @@ end
 -- passes through this loop, so it creates no table and calls no function for an ordinary one.
 
 local reply = {current_time(), 0} -- final_reply() fills in the due time
-local index, is_rejected = 0, {} -- the index counts the settlements of all streams
+local settlement_index, is_rejected = 0, {} -- the index runs across all streams
 
-local deletions = {} -- for each stream, the entries of the jobs that leave it
-local attachment_keys = {} -- the keys that hold the attachments of those jobs, if they have any
-local stale_delivery_data = {} -- their fields of :delivery
-local finished = {} -- {location, id} of those that are done or dead, if a client is waiting
+-- For all jobs that leave their stream:
+local deletions = {} -- {stream, entry_ids} for each stream
+local attachment_keys = {} -- the keys in which the jobs could have attachments
+local stale_delivery_data = {} -- fields to delete from :delivery
+local jobs_to_notify = {} -- {location, id} of each done or dead job, if a client awaits a result
 
-local deleted_ids = {} -- the completed jobs that step 2 deletes
-local routed_ids, stale_details = {}, {} -- those that may have a route; their fields of :detail
-local settlements = {} -- all other settlements, for step 3
+-- For step 2:
+local deleted_ids = {} -- the jobs with DELETE_PLAIN or DELETE_WITH_DETAIL
+local ids_with_details, stale_details = {}, {} -- DELETE_WITH_DETAIL only: ids; fields of :detail
+
+-- For step 3:
+local complex_settlements = {}
 
 for _ = 1, stream_count do
     local PAGE_MARGIN = 100 -- for other jobs that the worker holds in the same range
     local args = ARGV -- a local variable is faster
-    local priority, from, to = args[arg], args[arg + 1], args[arg + 2]
-    local count, read_count = tonumber(args[arg + 3]), tonumber(args[arg + 4])
-    arg = arg + RDS_STREAM_ARGS
+    local priority, from, to = args[next_arg], args[next_arg + 1], args[next_arg + 2]
+    local count, read_count = tonumber(args[next_arg + 3]), tonumber(args[next_arg + 4])
+    next_arg = next_arg + RDS_STREAM_ARGS
 
     local stream, entry_ids = queue .. ':p' .. priority, {}
     local delivery_counts = read_delivery_counts(stream, from, to, count + PAGE_MARGIN)
-    local fields_of = read_count > 1 and read_ahead(stream, from, to, read_count)
-    local last_code, op, delivery_count
+    local entries_by_id = read_count > 1 and read_ahead(stream, from, to, read_count)
+    local last_count_and_op, op, delivery_count
 
     for _ = 1, count do
-        local entry_id, code, data = args[arg], args[arg + 1], args[arg + 2]
-        if code ~= last_code then -- consecutive settlements are usually alike
-            last_code, op = code, code % RDS_OP_RANGE
-            delivery_count = (code - op) / RDS_OP_RANGE
+        local entry_id, count_and_op, data = args[next_arg], args[next_arg + 1], args[next_arg + 2]
+        if count_and_op ~= last_count_and_op then -- consecutive settlements are usually alike
+            last_count_and_op, op = count_and_op, count_and_op % RDS_OP_RANGE
+            delivery_count = (count_and_op - op) / RDS_OP_RANGE
         end
 
         -- The worker still holds the job if the entry is pending for it with the same delivery
@@ -168,7 +173,7 @@ for _ = 1, stream_count do
             id = data
             deleted_ids[#deleted_ids + 1] = id
             if op == RDS_OP_DELETE_WITH_DETAIL then
-                routed_ids[#routed_ids + 1] = id
+                ids_with_details[#ids_with_details + 1] = id
                 append_detail_fields(stale_details, id)
             end
         elseif is_valid then
@@ -176,27 +181,29 @@ for _ = 1, stream_count do
                 op = op, data = data, priority = priority, entry_id = entry_id,
                 delivery_count = delivery_count,
             }
-            is_valid = load_job(settlement, stream, fields_of and fields_of[entry_id])
+            is_valid =
+                load_job_if_needed(settlement, stream, entries_by_id and entries_by_id[entry_id])
             if is_valid then
                 id = settlement.id
-                settlements[#settlements + 1] = settlement
+                complex_settlements[#complex_settlements + 1] = settlement
             end
         end
 
         -- Decide what becomes of the stream entry.
         if not is_valid then
-            reply[#reply + 1] = index
-            is_rejected[index] = true
+            reply[#reply + 1] = settlement_index
+            is_rejected[settlement_index] = true
         elseif op == RDS_OP_PROGRESS or op == RDS_OP_STARTED then -- the job stays reserved
-            may_have_delivery_data = true -- step 3 writes it
-        elseif op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then -- it keeps its entry
+            may_have_delivery_data = true -- step 3 will write to :delivery
+        elseif op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then -- the entry stays
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
-        elseif op ~= RDS_OP_RELEASE_KEY then -- it leaves the stream
+        elseif op ~= RDS_OP_RELEASE_KEY then -- the job leaves the stream
             delivery_counts[entry_id] = nil
             entry_ids[#entry_ids + 1] = entry_id
-            -- Note the key for step 2's check for attachments. Only a plain deletion relies on the
-            -- index :attached. Other jobs may have an id that the application reuses, and the next
-            -- job with that id must not inherit attachments if the index was lost.
+            -- Step 2 looks for attachments, except after RETAIN, which keeps them. DELETE_PLAIN
+            -- skips the check if :attached is empty. Other jobs are checked even then, in case the
+            -- index was lost: they may have a custom id such as "order-7", and the next job with
+            -- the same id would inherit the saved steps.
             if op ~= RDS_OP_RETAIN and (any_has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
                 attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
             end
@@ -204,17 +211,19 @@ for _ = 1, stream_count do
                 append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
             end
             if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and op ~= RDS_OP_BLOCK then
-                finished[#finished + 1] = {priority .. ':' .. entry_id, id}
+                jobs_to_notify[#jobs_to_notify + 1] = {priority .. ':' .. entry_id, id}
             end
         end
-        arg, index = arg + RDS_SETTLEMENT_ARGS, index + 1
+        next_arg, settlement_index = next_arg + RDS_SETTLEMENT_ARGS, settlement_index + 1
     end
 
     if #entry_ids > 0 then
         deletions[#deletions + 1] = {stream = stream, entry_ids = entry_ids}
     end
 end
-local has_failure_hooks = ARGV[arg] ~= nil
+
+-- From here on, next_arg stays at the first failure hook.
+local has_failure_hooks = ARGV[next_arg] ~= nil
 
 -- Step 2: delete the stream entries, and the completed jobs that need nothing else.
 
@@ -225,19 +234,19 @@ end
 if #deleted_ids > 0 then
     call('HDEL', queue .. ':ids', unpack(deleted_ids))
 end
-if #routed_ids > 0 then
-    remove_routes(unpack(routed_ids))
-    call('ZREM', queue .. ':retrying', unpack(routed_ids))
+if #ids_with_details > 0 then
+    remove_routes(unpack(ids_with_details)) -- from the store-wide map of job ids to queues
+    call('ZREM', queue .. ':retrying', unpack(ids_with_details))
     call('HDEL', queue .. ':detail', unpack(stale_details))
 end
 
--- Delete the attachments of completed jobs, and stop failed jobs from waiting for one. Most jobs
--- have no attachments, so one command checks for all.
+-- Delete the attachments of completed jobs, and stop failed jobs from waiting for a signal. Most
+-- jobs have no attachments, so one command checks for all.
 if #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0 then
     for _, id in ipairs(deleted_ids) do
         delete_attachments(queue, id)
     end
-    for _, settlement in ipairs(settlements) do
+    for _, settlement in ipairs(complex_settlements) do
         local op = settlement.op
         if op == RDS_OP_DELETE_WITH_KEY or op == RDS_OP_DELETE_COORDINATED or
             op == RDS_OP_RETAIN_TOMBSTONE then
@@ -256,20 +265,27 @@ end
 
 -- Most calls end here. Redis creates a script's functions again on every call, and creating those
 -- of step 3 takes longer than completing one job.
-if #settlements == 0 and not (may_have_delivery_data or must_notify or has_failure_hooks) then
+if #complex_settlements == 0 and
+    not (may_have_delivery_data or must_notify or has_failure_hooks) then
     return final_reply()
 end
 
--- Step 3: apply all other settlements. Their writes are collected too, where the order allows it.
+-- Step 3: apply the complex settlements. Most writes are collected, and made at the end.
+--
+-- This step must also keep limits up to date. Suppose that the jobs of the group "customer:7" may
+-- run only two at a time. A job that has one of the two slots has nonzero `admission` flags. When
+-- the job ends, journal_change(queue, job, old admission, 0) appends an entry to the journal, the
+-- queue's event log. A worker reads the entry later, and gives the slot to the next blocked job.
+-- Batches and chains learn from the same journal that one of their jobs has ended.
 
 local now, has_requeued = reply[1], false
-local has_rescued_jobs = has_extras and call('EXISTS', queue .. ':rescued') == 1
+local has_rescued_jobs = uses_rare_features and call('EXISTS', queue .. ':rescued') == 1
 
 local records = new_record_batch() -- jobs that become delayed, done or dead
-local unreserved = {} -- jobs that become ready or blocked
-local retried = {} -- maps the ids of retried jobs to their metadata
+local undelayed_jobs = {} -- jobs that become ready or blocked
+local retried_meta_by_id = {} -- for :retrying, the index of jobs that wait for another try
 local completed_ids, completed_details = {}, {} -- jobs to delete; their fields of :detail
-local details = {} -- fields and values to write to :detail
+local detail_writes = {} -- fields and values to write to :detail
 local history_fields, history_entries = {}, {} -- histories to extend; the entry for each
 local obsolete_histories = {} -- histories to delete, because a new error includes them
 
@@ -279,22 +295,22 @@ local function location_of(settlement)
     return settlement.priority .. ':' .. settlement.entry_id
 end
 
--- These two return a job's admission flags and its cancel request (0: none). A stream entry cannot
--- be changed, so :delivery may have newer values than the entry's metadata.
+-- Returns the job's admission flags, or 0. :delivery may have newer flags than the stream entry.
 local function current_admission(settlement)
     local encoded_meta = may_have_delivery_data and
         current_meta(queue, location_of(settlement), settlement.meta) or settlement.meta
     return encoded_meta == '' and 0 or admission_of(encoded_meta)
 end
 
+-- Returns a positive number if someone has asked to cancel the job, and otherwise 0.
 local function current_cancel_request(settlement)
     return may_have_delivery_data and
         cancel_request(queue, location_of(settlement), settlement.meta) or
         cancel_of(settlement.meta)
 end
 
--- Writes to the journal that a job is done or dead, if a limit or a flow (RDS_JOURNALED) needs to
--- know, and releases the job's unique key.
+-- Writes to the journal that a job is done or dead, if it counts against a limit or belongs to a
+-- batch or chain (RDS_JOURNALED). Also releases the job's unique key.
 local function report_end_and_release_key(settlement, event, reason, result)
     local job, admission = settlement.job, current_admission(settlement)
     local flags = flags_of(job) or 0
@@ -306,14 +322,13 @@ local function report_end_and_release_key(settlement, event, reason, result)
     end
 end
 
--- Decodes an operation's changes, and adds the error, history entry and result to the pending
--- writes. Returns whether there were any of these three, and then the operand, counters, result (or
--- false), group (or '') and revision (or '').
+-- Decodes CHANGES_FORMAT, and collects the error, history entry and result for :detail. Returns:
+--   whether anything was collected, operand, counters, result or false, group or '', revision or ''
 local function decode_and_collect_changes(id, data)
     local operand, counters, has_error, err, has_history, history_entry, has_result, result, _,
         group, revision_start = struct.unpack(CHANGES_FORMAT, data)
     if has_error == 1 then
-        append_pair(details, ERROR_PREFIX .. id, err)
+        append_pair(detail_writes, ERROR_PREFIX .. id, err)
         obsolete_histories[#obsolete_histories + 1] = HISTORY_PREFIX .. id
     end
     if has_history == 1 then
@@ -321,15 +336,16 @@ local function decode_and_collect_changes(id, data)
         history_fields[count], history_entries[count] = HISTORY_PREFIX .. id, history_entry
     end
     if has_result == 1 then
-        append_pair(details, RESULT_PREFIX .. id, result)
+        append_pair(detail_writes, RESULT_PREFIX .. id, result)
     end
     return has_error + has_history + has_result > 0, operand, counters, has_result == 1 and result,
         group, data:sub(revision_start)
 end
 
--- Returns the decoded metadata of a job that leaves its stream, and saves what was stored under its
--- entry id: the counters in :rescued move into the metadata, and the progress into the details.
-local function finish_delivery(settlement)
+-- Returns the decoded metadata of a job that leaves its stream. :rescued and :delivery are keyed by
+-- the job's location, which is about to become invalid. The counters in :rescued therefore move
+-- into the metadata, and the progress in :delivery moves to :detail.
+local function take_delivery_state(settlement)
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
     meta.has_attachments = meta.has_attachments or
         any_has_attachments and job_has_attachments(queue, settlement.id)
@@ -342,7 +358,7 @@ local function finish_delivery(settlement)
     local progress = may_have_delivery_data and
         call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location_of(settlement))
     if progress then
-        append_pair(details, RESULT_PREFIX .. settlement.id, progress)
+        append_pair(detail_writes, RESULT_PREFIX .. settlement.id, progress)
         meta.has_detail = true
     end
     return meta
@@ -378,12 +394,12 @@ local function retain(settlement, meta, retention_ms, result)
         now + retention_ms)
 end
 
--- Collects a job that waits again without a delay. It will become ready, or blocked if it has a
--- group. If `admission` is not 0, the job has had its turn already, and goes to the front of its
--- group.
-local function unreserve(settlement, encoded_meta, admission)
+-- Collects a job for make_ready_or_block(), which reads the settlement's id, priority, meta and
+-- job. A job with a group becomes blocked, and any other job ready. A nonzero `admission` puts the
+-- job at the front of its group, because it has already waited for its turn.
+local function add_undelayed(settlement, encoded_meta, admission)
     settlement.meta = admission > 0 and with_admission(encoded_meta, admission) or encoded_meta
-    unreserved[#unreserved + 1] = settlement
+    undelayed_jobs[#undelayed_jobs + 1] = settlement
 end
 
 -- Gives a retried job a new priority, payload and perhaps group. Returns the admission flags that
@@ -391,7 +407,7 @@ end
 local function revise(settlement, revision, admission)
     local priority, _, group, has_header, header, body_start =
         struct.unpack(REVISION_FORMAT, revision)
-    if group ~= '' then
+    if group ~= '' then -- the job gives up its slot in the old group
         journal_change(queue, settlement.job, admission, 0)
         settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
     end
@@ -406,7 +422,7 @@ local function retry(settlement, meta, delay_ms, revision)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
     local cancel = current_cancel_request(settlement)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
-    retried[settlement.id] = meta
+    retried_meta_by_id[settlement.id] = meta
     local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
     if revision ~= '' then
         admission = revise(settlement, revision, admission)
@@ -421,21 +437,21 @@ local function retry(settlement, meta, delay_ms, revision)
         add_delayed(records, settlement.id, settlement.priority,
             with_admission(encoded_meta, kept_admission), settlement.job, meta.available_at)
     elseif kept_admission > 0 then
-        unreserve(settlement, encoded_meta, admission) -- block_jobs() will write to the journal
+        add_undelayed(settlement, encoded_meta, admission) -- journaled when the job is blocked
     else
         journal_change(queue, settlement.job, admission, 0)
-        unreserve(settlement, encoded_meta, 0)
+        add_undelayed(settlement, encoded_meta, 0)
     end
 end
 
 -- Makes a job wait for the limits of `group`, or of its current group if that is ''.
 local function block(settlement, meta, group)
     local cancel, admission = current_cancel_request(settlement), current_admission(settlement)
-    if group ~= '' then
+    if group ~= '' then -- the job gives up its slot in the old group
         journal_change(queue, settlement.job, admission, 0)
         settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
     end
-    unreserve(settlement, encode_meta(meta, cancel), admission)
+    add_undelayed(settlement, encode_meta(meta, cancel), admission)
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
@@ -445,10 +461,14 @@ local function mark_dead(settlement, meta, reason, retention_ms)
         now, retention_ms)
 end
 
--- Applies an operation that has "changes" and stores the job anew.
+-- Stores a job in its new state. The operand, with all times in milliseconds, is:
+--   RETRY      the delay
+--   AWAIT      the timeout, which is skipped if the awaited signal has already arrived
+--   MARK_DEAD  the retention * RDS_REASON_RANGE + the reason
+--   RETAIN*    the retention
 local function apply_changes(settlement)
     local op, id = settlement.op, settlement.id
-    local meta = finish_delivery(settlement) -- first, because a result replaces the progress
+    local meta = take_delivery_state(settlement) -- first, because a result replaces the progress
     local has_details, operand, counters, result, group, revision =
         decode_and_collect_changes(id, settlement.data)
     meta.has_detail = meta.has_detail or has_details
@@ -465,16 +485,17 @@ local function apply_changes(settlement)
         mark_dead(settlement, meta, operand % RDS_REASON_RANGE, retention_ms)
     elseif op == RDS_OP_BLOCK then
         block(settlement, meta, group)
-    else
+    else -- RETAIN or RETAIN_TOMBSTONE
         retain(settlement, meta, operand, result)
     end
 end
 
-for i = 1, #settlements do
-    local settlement = settlements[i]
+for i = 1, #complex_settlements do
+    local settlement = complex_settlements[i]
     local op, data, id = settlement.op, settlement.data, settlement.id
     if op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then
-        -- A pseudo-consumer holds the entry until a worker reserves it again.
+        -- Redis cannot mark an entry as unread. The entry therefore passes to the placeholder
+        -- consumer REQUEUED or RESCUED, from which the next worker claims it.
         call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
             op == RDS_OP_REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
         if data ~= '' then
@@ -500,17 +521,17 @@ if #history_fields > 0 then
     local histories = call('HMGET', queue .. ':detail', unpack(history_fields))
     for i = 1, #history_fields do
         local history = with_history_entry(histories[i], history_entries[i])
-        append_pair(details, history_fields[i], history)
+        append_pair(detail_writes, history_fields[i], history)
     end
 end
-call_in_chunks('HSET', queue .. ':detail', details)
+call_in_chunks('HSET', queue .. ':detail', detail_writes)
 call_in_chunks('HDEL', queue .. ':detail', obsolete_histories)
 
 store_records(queue, records)
-update_retrying(queue, retried)
-if #unreserved > 0 then
+update_retrying(queue, retried_meta_by_id)
+if #undelayed_jobs > 0 then
     promote_earlier_jobs(queue)
-    make_ready_or_block(queue, unreserved)
+    make_ready_or_block(queue, undelayed_jobs)
 end
 if #completed_ids > 0 then
     remove_routes(unpack(completed_ids))
@@ -525,10 +546,10 @@ end
 if has_requeued then
     wake_worker(queue, 'ready')
 end
-for _, location_and_id in ipairs(finished) do
+for _, location_and_id in ipairs(jobs_to_notify) do
     notify_finished(queue, unpack(location_and_id))
 end
-for hook_job_arg = arg, #ARGV, 1 + RDS_ITEM_ARGS do
+for hook_job_arg = next_arg, #ARGV, 1 + RDS_ITEM_ARGS do
     if not is_rejected[tonumber(ARGV[hook_job_arg])] then
         store_failure_hook(hook_job_arg + 1)
     end
