@@ -43,7 +43,9 @@ use JobQueue\UndoFailed;
  * The store is the database that holds the jobs. A failed or cancelled job that stays there is "dead". A delivery is
  * one reservation of the job by a worker, and the deadline is the time that the job's retryUntil() has returned.
  *
- * The rest of the class serves jobs with steps: named parts of handle() whose results are stored (see HasSteps).
+ * A plain job takes this path: fire() runs it, Laravel calls delete(), release() or fail(), and each ends in settle().
+ *
+ * Much of the class serves jobs with steps: named parts of handle() whose results are stored (see HasSteps).
  *
  * - A step suspends the job when it has to wait. That ends one run of handle(), but uses no attempt. To Laravel the job
  *   looks released, and it ignores release(), delete() and fail().
@@ -67,7 +69,10 @@ final class Job extends Base implements JobContract
     /** @internal What handle() has returned, if this job is the child of a call(). */
     public mixed $result = null;
 
-    /** @internal Whether this object stands for the job's previous attempt, whose timeout is being reported late. */
+    /**
+     * @internal True while this object stands for the job's previous attempt. If that attempt was killed before Laravel
+     *     saw its timeout, PoolWorker runs Laravel's timeout handling at the start of the next one.
+     */
     public bool $previousAttempt = false;
 
     /**
@@ -106,7 +111,10 @@ final class Job extends Base implements JobContract
     /** Whether the job is failing because it was cancelled. failWithoutUndo() sets it. */
     private bool $cancelled = false;
 
-    /** Whether the failed-job driver is FailedJobTable. reportFailure() sets it, before it may swap that driver. */
+    /**
+     * Whether the failed-job driver is FailedJobTable, which keeps both a row in failed_jobs and the dead job. This and
+     * $cancelled are fields because delete() needs them, and Laravel's fail() calls delete() without arguments.
+     */
     private bool $usesFailedJobTable = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
@@ -163,6 +171,7 @@ final class Job extends Base implements JobContract
         }
 
         $job = $command->job;
+        // A suspended job also looks released, but has not ended.
         $hasEnded = $job?->isDeletedOrReleased() && !($job instanceof self && $job->isSuspended());
         if ($hasEnded || $job?->hasFailed()) {
             throw new \LogicException("$class cannot begin a step after release(), delete() or fail().");
@@ -183,7 +192,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Whether an object or class uses the trait HasSteps.
+     * Whether an object or class uses the trait HasSteps, which is recognized by its method assignJobId().
      *
      * @internal
      */
@@ -234,7 +243,10 @@ final class Job extends Base implements JobContract
         int|float|null $timeout,
         ?\Closure $undo,
     ): mixed {
-        [$tries, $isPastDeadline] = $tries === null ? $this->stepTries() : [$tries, false];
+        $isPastDeadline = false; // The deadline does not apply to a step that sets its own tries.
+        if ($tries === null) {
+            ['tries' => $tries, 'isPastDeadline' => $isPastDeadline] = $this->stepTries();
+        }
 
         return $this->forSteps()->step(
             $name,
@@ -258,7 +270,7 @@ final class Job extends Base implements JobContract
         $options = $undo
             ? [
                 'undo' => $this->wrapStep($undo),
-                'undoTries' => $this->stepTries()[0],
+                'undoTries' => $this->stepTries()['tries'],
                 'undoBackoff' => $this->stepBackoff(),
             ]
             : [];
@@ -270,17 +282,17 @@ final class Job extends Base implements JobContract
      * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline replaces `tries`.
      * After the deadline, a step gets one try.
      *
-     * @return array{int, bool} the tries (0 is unlimited), and whether the deadline has passed
+     * @return array{tries: int, isPastDeadline: bool} 0 tries means unlimited
      */
     private function stepTries(): array
     {
         $deadline = $this->deadline();
         if ($deadline && $deadline < $this->currentTime()) {
-            return [1, true];
+            return ['tries' => 1, 'isPastDeadline' => true];
         }
         $limits = array_filter([$deadline ? null : $this->maxTries(), $this->maxExceptions()]);
 
-        return [$limits ? (int) min($limits) : 0, false];
+        return ['tries' => $limits ? (int) min($limits) : 0, 'isPastDeadline' => false];
     }
 
     /** @return list<int> */
@@ -311,7 +323,10 @@ final class Job extends Base implements JobContract
                     throw MaxAttemptsExceededException::forJob($this);
                 }
 
-                return tap($function($step), fn() => $this->atStepBoundary($step->name));
+                $result = $function($step);
+                $this->atStepBoundary($step->name);
+
+                return $result;
             } catch (\Throwable $e) {
                 $this->transactions->rollBack(); // The transaction could lock the store.
                 report($e); // The worker will not see this exception.
@@ -321,7 +336,8 @@ final class Job extends Base implements JobContract
                 $this->inStep = false;
                 $this->stepTimeout = null;
                 $this->restartAlarm();
-                // The extension must know of a release() or fail(), or it would store the step.
+                // The step has called release() or fail() inside a transaction. Apply that call now, or the extension
+                // would store the step as if the job went on.
                 if ($this->deferredOutcome) {
                     $this->endRun();
                 }
@@ -348,8 +364,9 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Throws if the run must end in a failure because of undos. Call this before Laravel takes the job for successful
-     * or suspended. It may also suspend the job, to undo a step whose failure the job has caught.
+     * Call this when handle() has ended, before Laravel takes the job for successful or suspended. If the job ran only
+     * to undo its steps and that is over, this throws so that Laravel fails it. If handle() has caught the failure of a
+     * step that has an undo, this suspends the job so that the next run undoes the step.
      *
      * @internal
      * @throws JobUndone all undos have run
@@ -357,16 +374,22 @@ final class Job extends Base implements JobContract
      */
     public function checkUndos(): void
     {
-        if (!$this->settled && !$this->deferredOutcome) {
+        if (!$this->hasOutcome()) {
             $this->suspended = false; // The check can end the suspension, so isSuspended() has to ask again.
             JobInternals::checkUndos($this->native);
         }
     }
 
+    /** Whether an outcome is stored, or is waiting for the end of a transaction. */
+    private function hasOutcome(): bool
+    {
+        return $this->settled || $this->deferredOutcome;
+    }
+
     /** Suspends the job if it has undos to start and no outcome yet. Returns whether it did. */
     private function suspendToUndo(\Throwable $cause): bool
     {
-        return !$this->settled && !$this->deferredOutcome && JobInternals::suspendToUndo($this->native, $cause);
+        return !$this->hasOutcome() && JobInternals::suspendToUndo($this->native, $cause);
     }
 
     /**
@@ -430,6 +453,7 @@ final class Job extends Base implements JobContract
                 $arguments,
                 $job->context['$origin'] ?? null,
             ),
+            // In the chain [A, a batch, B], each job of the batch carries what B inherits from A.
             'afterBatch' => $this->payload()[JobOptions::CHAIN_FIELD] ?? null,
         ];
     }
@@ -448,7 +472,11 @@ final class Job extends Base implements JobContract
     /** Whether a step has ended this run, so that the job continues later. */
     public function isSuspended(): bool
     {
-        return $this->suspended = $this->suspended || (!$this->settled && $this->native->isSuspended());
+        if (!$this->suspended && !$this->settled) {
+            $this->suspended = $this->native->isSuspended();
+        }
+
+        return $this->suspended;
     }
 
     public function isReleased(...$arguments)
@@ -471,7 +499,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Rolls back the transactions that the job has left open, and fails it if one of them was explicit.
+     * Rolls back the transactions that the job has left open, and fails the job if it had begun one explicitly.
      *
      * @internal
      * @throws UncommittedTransaction
@@ -539,9 +567,10 @@ final class Job extends Base implements JobContract
     public function fail($e = null, ...$arguments)
     {
         $givesUp = $this->running && !($e instanceof TimeoutExceededException);
-        if (!$givesUp || !$this->suspendToUndo(self::toFailure($e))) {
-            $this->failWithoutUndo($e, $arguments);
+        if ($givesUp && $this->suspendToUndo(self::toFailure($e))) {
+            return;
         }
+        $this->failWithoutUndo($e, $arguments);
     }
 
     private static function toFailure(mixed $e): \Throwable
@@ -562,7 +591,7 @@ final class Job extends Base implements JobContract
             return;
         }
         if ($e instanceof TimeoutExceededException) {
-            $this->endRun(); // The process is about to be killed, so the job will not end.
+            $this->endRun(); // The process is about to be killed, so fireGuarded() will not get to call this.
         } elseif ($this->isInTransaction()) {
             $this->failed = $this->deleted = true;
             $this->deferredOutcome ??= fn() => $this->failWithoutUndo($e);
@@ -609,12 +638,13 @@ final class Job extends Base implements JobContract
     private function reportFailure(mixed $e, array $arguments): void
     {
         if (!$this->cancelled) {
+            // Tells the commands that erase jobs if the failed-job driver keeps copies outside the store.
             (new FailedJobEraser($this->container, $this->driver))->noteFailure();
         }
         $failer = $this->container->make('queue.failer');
         $this->usesFailedJobTable = $failer instanceof FailedJobTable;
         if (!$this->fired && !$this->failed) {
-            $this->deleteStaleFailedRow();
+            $this->deleteStaleFailedRow(); // For a job that has run, fireGuarded() has done this.
         }
         $masked = MaskedException::of($this->failure, $this->native);
         try {
@@ -654,8 +684,16 @@ final class Job extends Base implements JobContract
                     $this->delete();
                 }
             });
-        } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
-            // The failed job stays in the store as a dead job.
+        } else {
+            $this->settleAsFinished();
+        }
+    }
+
+    /** Stores the end of a job that has succeeded or has failed permanently. */
+    private function settleAsFinished(): void
+    {
+        if ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
+            // The job stays in the store as a dead job. With the failed-job driver FailedJobs, that is its only record.
             $this->settle(
                 fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.', undo: false),
                 $this->failure,
@@ -719,20 +757,15 @@ final class Job extends Base implements JobContract
     private function deadline(...$arguments): mixed
     {
         $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
-        // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
-        $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
-        $isRetryOrRerun = $deadline && ($deliveriesBeforeRetry || Payload::isRerun($this->native));
-        if (!$deadline || (!$isRetryOrRerun && $deadline >= $this->currentTime())) {
+        if (!$deadline) {
             return $deadline;
         }
-        $cache = $this->container->make('cache.store');
-        $key = "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry";
-        // The counters miss one kind of retry: that of a job that was cancelled before its first delivery. Checking for
-        // it costs a query, so it is done only here, when the deadline has passed.
-        if (!$isRetryOrRerun && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
+        $key = "jobqueue:retry-until:{$this->native->id}:{$this->deliveriesBeforeRetry()}";
+        if (!$this->isDeadlineStale($deadline, $key)) {
             return $deadline;
         }
 
+        $cache = $this->container->make('cache.store');
         $newDeadline = (int) $cache->remember(
             $key,
             fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
@@ -740,6 +773,28 @@ final class Job extends Base implements JobContract
         );
 
         return $newDeadline ?: null;
+    }
+
+    /** Whether an operator has retried or rerun the job since the deadline in its payload was computed. */
+    private function isDeadlineStale(mixed $deadline, string $cacheKey): bool
+    {
+        if ($this->deliveriesBeforeRetry() !== 0 || Payload::isRerun($this->native)) {
+            return true;
+        }
+        if ($deadline >= $this->currentTime()) {
+            return false;
+        }
+
+        // A job that was cancelled before its first delivery and then retried has no earlier deliveries. Detecting it
+        // costs a query, so that is done only once the deadline has passed.
+        return $this->container->make('cache.store')->has($cacheKey) || $this->wasCancelledWhileWaiting();
+    }
+
+    /** How often the job had been delivered when it was last retried as a dead job, or 0 if it never was. */
+    private function deliveriesBeforeRetry(): int
+    {
+        // Both count the job's deliveries, but retrying a dead job resets only `deliveries`.
+        return $this->native->fence - $this->native->deliveries;
     }
 
     /** Whether the job was cancelled before any worker had taken it. */
@@ -892,8 +947,10 @@ final class Job extends Base implements JobContract
     /**
      * Whether the failed job must stay in the store although a failed-job driver of Laravel records it too.
      *
-     * With FailedJobTable, every job stays for its history. Otherwise it stays if deleting it would discard its steps
-     * or its cancellation or, for a child job (which has a flowId), tell its parent that it has succeeded.
+     * - With FailedJobTable, every job stays, for its history.
+     * - A cancelled job has no other record.
+     * - Deleting a child job, which has a flowId, would tell its parent that it has succeeded.
+     * - A job with steps needs their stored results when it is retried.
      */
     private function needsDeadJob(): bool
     {
@@ -906,8 +963,7 @@ final class Job extends Base implements JobContract
     /** Deletes the row that a dead job still has in failed_jobs if it was retried in the dashboard. */
     private function deleteStaleFailedRow(): void
     {
-        // Both count the job's deliveries, but retrying a dead job resets only `deliveries`.
-        $wasRetried = $this->native->fence > $this->native->deliveries;
+        $wasRetried = $this->deliveriesBeforeRetry() > 0;
         $failer = $wasRetried ? $this->container->make('queue.failer') : null;
         if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
             rescue(fn() => $failer->forgetRow((string) $this->uuid()));
@@ -987,7 +1043,7 @@ final class Job extends Base implements JobContract
      */
     private function settle(\Closure $operation, ?\Throwable $error = null): void
     {
-        if ($this->settled || $this->deferredOutcome) {
+        if ($this->hasOutcome()) {
             return;
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.

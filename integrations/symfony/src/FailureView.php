@@ -26,7 +26,11 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * It also has an ordinary queue, $own, which receives a copy of a failed message in two cases:
  *
  * - The message comes from a transport that is not jobqueue's, so it has no dead job.
- * - This transport has the setting failure_transport itself, which shows that workers are meant to consume it.
+ * - This transport has a failure_transport of its own. Workers are then meant to consume it, and they cannot receive
+ *   dead jobs.
+ *
+ * An envelope's JobStamp tells its state: `dead` means that it was loaded from a dead job, and `failure` means that it
+ * has just failed for good, so that ack() will keep the job instead of deleting it.
  *
  * @internal
  */
@@ -37,8 +41,8 @@ final class FailureView implements
     SetupableTransportInterface
 {
     /**
-     * @var array<string, true> The jobs that this process has retried or skipped. If it listed them again, retrying all
-     *     would never end.
+     * @var array<string, true> The jobs that this process has retried or skipped. They are not listed again, because
+     *     messenger:failed:retry continues until the listing is empty.
      */
     private array $visited = [];
 
@@ -94,6 +98,7 @@ final class FailureView implements
         }
     }
 
+    /** The same as ack(), because the JobStamp decides whether the job is deleted or kept. */
     public function reject(Envelope $envelope, mixed ...$arguments): void
     {
         $this->ack($envelope);
@@ -102,18 +107,7 @@ final class FailureView implements
     /** @return iterable<Envelope> */
     public function all(?int $limit = null, mixed ...$arguments): iterable
     {
-        $envelopes = function (): \Generator {
-            foreach ($this->own->jobs(State::Ready) as $info) {
-                if (!isset($this->visited[$info->id])) {
-                    yield $this->own->inspect($info);
-                }
-            }
-            foreach ($this->deadJobs() as $name => [$source, $info]) {
-                yield self::envelopeOf($name, $source, $info);
-            }
-        };
-
-        return $limit === 0 ? [] : new \LimitIterator($envelopes(), 0, $limit ?? -1);
+        return $limit === 0 ? [] : new \LimitIterator($this->unvisitedEnvelopes(), 0, $limit ?? -1);
     }
 
     public function find(mixed $id, mixed ...$arguments): ?Envelope
@@ -139,6 +133,19 @@ final class FailureView implements
         $this->own->setup();
     }
 
+    /** @return \Generator<int, Envelope> the copies in this transport's own queue, and then the dead jobs */
+    private function unvisitedEnvelopes(): \Generator
+    {
+        foreach ($this->own->jobs(State::Ready) as $info) {
+            if (!isset($this->visited[$info->id])) {
+                yield $this->own->inspect($info);
+            }
+        }
+        foreach ($this->deadJobs() as $name => [$source, $info]) {
+            yield self::envelopeOf($name, $source, $info);
+        }
+    }
+
     /**
      * Yields the unvisited dead jobs. It rereads a transport's ids only if the caller gets past the cached ones.
      *
@@ -147,11 +154,11 @@ final class FailureView implements
     private function deadJobs(): \Generator
     {
         foreach (($this->sources)() as $name => $source) {
-            $known = $this->deadIds[$name] ?? [];
-            yield from $this->loadUnvisited($name, $source, $known);
+            $cachedIds = $this->deadIds[$name] ?? [];
+            yield from $this->loadUnvisited($name, $source, $cachedIds);
             // Jobs may have died since the ids were read.
             $this->deadIds[$name] = self::readDeadIds($source);
-            yield from $this->loadUnvisited($name, $source, array_diff_key($this->deadIds[$name], $known));
+            yield from $this->loadUnvisited($name, $source, array_diff_key($this->deadIds[$name], $cachedIds));
         }
     }
 
@@ -208,38 +215,45 @@ final class FailureView implements
         );
     }
 
-    /**
-     * Rebuilds the job's last exception from the text in the store. Its location is "file:line", and its trace is that
-     * of Throwable::getTraceAsString(). A stored error has no code, so Transport keeps that in the job's progress note.
-     */
+    /** Rebuilds the job's last exception from the text in the store. Its location is "file:line". */
     private static function errorOf(JobInfo $info): FlattenException
     {
         preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);
         $file = $origin[1] ?? '';
         $line = (int) ($origin[2] ?? 0);
-        preg_match_all('/^#\d+ (.+?)\((\d+)\): ([^(\n]+)/m', $info->lastError['trace'] ?? '', $frames, PREG_SET_ORDER);
-        $code = preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match)
-            ? json_decode($match[1])
-            : 0;
+        $message = $info->lastError['message'] ?? (string) $info->reason;
 
-        return FlattenException::createFromThrowable(
-            new \Exception($info->lastError['message'] ?? (string) $info->reason),
-        )
+        return FlattenException::createFromThrowable(new \Exception($message))
             ->setClass($info->lastError['class'] ?? (string) $info->reason)
-            ->setCode(is_int($code) || is_string($code) ? $code : 0)
+            ->setCode(self::errorCodeOf($info))
             ->setFile($file)
             ->setLine($line)
-            ->setTrace(
-                array_map(
-                    static fn(array $frame) => [
-                        'file' => $frame[1],
-                        'line' => (int) $frame[2],
-                        'function' => $frame[3],
-                    ],
-                    $frames,
-                ),
-                $file,
-                $line,
-            );
+            ->setTrace(self::parseTrace($info->lastError['trace'] ?? ''), $file, $line);
+    }
+
+    /** A stored error has no field for the exception's code, so Transport writes the code to the progress note. */
+    private static function errorCodeOf(JobInfo $info): int|string
+    {
+        if (!preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match)) {
+            return 0;
+        }
+        $code = json_decode($match[1]);
+
+        return is_int($code) || is_string($code) ? $code : 0;
+    }
+
+    /**
+     * Parses lines such as "#0 /app/Handler.php(12): Mailer->send()", from Throwable::getTraceAsString().
+     *
+     * @return list<array{file: string, line: int, function: string}>
+     */
+    private static function parseTrace(string $trace): array
+    {
+        preg_match_all('/^#\d+ (.+?)\((\d+)\): ([^(\n]+)/m', $trace, $frames, PREG_SET_ORDER);
+
+        return array_map(
+            static fn(array $frame) => ['file' => $frame[1], 'line' => (int) $frame[2], 'function' => $frame[3]],
+            $frames,
+        );
     }
 }

@@ -4,11 +4,14 @@
  * rate limit. The store does not record the cause, so this file compares the job with the current
  * usage of each limit. inspect.h lists the causes.
  *
- * A limit applies to a queue, to a group (such as a customer), or to a "selector": a job name, tag
- * or argument. The blocked jobs of one group that have the same selectors wait in one "lane".
+ * For example, the job "export" of the customer "acme" may be held back by a limit on:
  *
- * The `group` field of a stored job names its lane: the group, and a suffix for the selectors. An
- * "ordered" group runs its jobs in the order of their pushes.
+ * - its group, "acme";
+ * - one of its "selectors", the rules that match its name ("export"), a tag or an argument;
+ * - its whole queue.
+ *
+ * The jobs of one group that have the same selectors wait in one line, a "lane". The `group` field
+ * of a stored job names its lane: the group, followed by a suffix for the selectors.
  */
 #include "api/admin/blocked.h"
 
@@ -22,14 +25,15 @@ typedef struct {
 
 /* Sets the cause "paused" if the job's group or one of its selectors is paused. With several
  * pauses, the latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
-static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq__group_state *group,
+static void explain_pause(jobq_info *info, jobq__queue_state *queue, const jobq__group_state *group,
                           jobq_slice selectors)
 {
     int64_t until_ms = group->usage.rule.paused_until_ms;
 
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
-        until_ms = jobq__max(until_ms, jobq__selector_usage_get(lanes, id).rule.paused_until_ms);
-    if (until_ms <= lanes->txn->now_ms)
+        until_ms =
+            jobq__max(until_ms, jobq__selector_usage_get(&queue->lanes, id).rule.paused_until_ms);
+    if (until_ms <= queue->lanes.txn->now_ms)
         return;
     info->blocked_by = "paused";
     info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
@@ -41,17 +45,18 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
     if (info->blocked_by)
         return;
     if (!jobq__usage_has_slot(&usage)) {
-        /* The concurrency is used up. In an ordered group, a job that waits for its retry still
-         * counts against it. */
+        /* The concurrency is used up. In a group that runs its jobs in push order, the reason may
+         * be a failed job, which keeps its slot while it waits for its retry. */
         info->blocked_by = usage.retrying > 0 ? "ordered_retry" : names.concurrency;
     } else if (!jobq__usage_has_permit(&usage)) {
+        /* The rate limit allows no further start yet. */
         info->blocked_by = names.rate;
         info->blocked_until_ms = jobq__usage_next_permit_at(&usage);
     }
 }
 
 /* Checks the limits on the job's name, then those on its tags, and then those on its arguments. */
-static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice selectors)
+static void explain_selectors(jobq_info *info, jobq__queue_state *queue, jobq_slice selectors)
 {
     static const cause_names names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
                                         [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
@@ -59,8 +64,16 @@ static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_sl
 
     for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
         for (jobq_slice rest = selectors, id; jobq__selectors_next(&rest, &id);)
-            if (jobq__selector_kind(lanes->rules, id) == kind)
-                explain_limit(info, jobq__selector_usage_get(lanes, id), names[kind]);
+            if (jobq__selector_kind(queue->lanes.rules, id) == kind)
+                explain_limit(info, jobq__selector_usage_get(&queue->lanes, id), names[kind]);
+}
+
+/* In a group that runs its jobs in push order, an unlimited "email" job has to wait behind an
+ * "export" job whose limit is used up. The lane stores which selectors it is waiting for, so this
+ * checks whether those still allow no job. */
+static bool is_behind_held_job(jobq__queue_state *queue, const jobq__lane *lane)
+{
+    return jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0;
 }
 
 /* Sets the job's `blocked_by`. The first cause found wins, so pauses and the more specific limits
@@ -73,13 +86,10 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
         jobq__selectors_for_job(txn, &queue->rules, job->name, job->header, job->body);
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
 
-    explain_pause(info, &queue->lanes, group, selectors);
+    explain_pause(info, queue, group, selectors);
     explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
-    explain_selectors(info, &queue->lanes, selectors);
-    /* In an ordered group, a job also waits while a limit holds back an earlier job. The lane's
-     * `stored_condition` has the selectors of that limit. */
-    if (!info->blocked_by &&
-        jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0)
+    explain_selectors(info, queue, selectors);
+    if (!info->blocked_by && is_behind_held_job(queue, lane))
         info->blocked_by = "ordered_held";
     explain_limit(info, queue->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
@@ -106,6 +116,7 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
         if (infos[i]->record->state == JOBQ_BLOCKED)
             jobq__group_state_prefetch(&txn, jobq__lane_group(infos[i]->record->group));
     jobq__queue_state_load(&txn, &state);
+
     for (size_t i = 0; i < count; i++) {
         const jobq_slice name = jobq__lane_group(infos[i]->record->group);
 
@@ -120,11 +131,12 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     return jobq__count_if_failed(queue, rc);
 }
 
-/* If no worker serves the queue, raises *age_ms to the waiting time of its first blocked job. Only
- * workers make blocked jobs ready, so the age of the ready jobs would not reveal such a queue.
+/* Corrects *age_ms, the waiting time of the oldest ready job, for a queue that no worker serves.
+ * Only workers make blocked jobs ready, so such a queue could have 1000 blocked jobs and still
+ * report an age of 0. The age is therefore raised to the waiting time of a blocked job.
  *
- * The first job is not always the oldest. It suffices, because without a worker it grows old
- * too. */
+ * The first job of the listing is used, although another group may have an older one. Its age also
+ * keeps growing, which is enough to trigger an alert. */
 int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
                            int64_t *age_ms)
 {

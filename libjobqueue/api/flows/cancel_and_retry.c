@@ -40,13 +40,21 @@ static jobq__flow_summary discarded_summary(jobq_slice id)
                                 .created_at_ms = jobq__flow_id_time_ms(id)};
 }
 
-/* Marks the flow as cancelled, and logs the event (`user_data`) that will cancel its members.
- * Workers check the state before they start a member, so it is written directly: the event may be
- * behind a long backlog. */
+static void append_event(jobq__txn *txn, const jobq__flow_event *event)
+{
+    jobq__event_list list = {.count = 1};
+
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, txn);
+    jobq__buf_free(&list.events);
+}
+
+/* Marks the flow as cancelled, and logs the event (`user_data`) that will cancel its members. That
+ * event may wait behind a long backlog. The state is written at once, so that workers, which check
+ * it before each member, start no more of them meanwhile. */
 static void store_cancellation(jobq__txn *txn, void *user_data)
 {
     const jobq__flow_event *event = user_data;
-    jobq__event_list list = {.count = 1};
     jobq__flow_summary summary;
 
     if (!jobq__flow_exists(txn, event->flow)) {
@@ -54,6 +62,7 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
         return;
     }
     if (!jobq__flow_summary_get(txn, event->flow, &summary)) {
+        /* The summary is damaged. Replace it, and delete the note that reports the damage. */
         summary = discarded_summary(event->flow);
         jobq__txn_delete(txn, jobq__flow_damage_key(txn, event->flow));
     }
@@ -64,9 +73,7 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
     if (!jobq__flow_is_stopped(&summary))
         summary.state = JOBQ_FLOW_CANCELLED;
     jobq__flow_summary_put(txn, &summary);
-    jobq__flow_event_encode(&list.events, event);
-    jobq__event_list_append(&list, txn);
-    jobq__buf_free(&list.events);
+    append_event(txn, event);
 }
 
 /* Applies the pending events of all the flow's queues. A failed flow whose member was just retried
@@ -97,18 +104,22 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
     jobq_flow_status status = {0};
     /* In this type of event, `count` is 1 if running members must be interrupted. */
     jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
+    jobq_slice home;
     int rc = jobq__flow_find(queue, id, &status);
 
     if (rc < 0)
         return rc;
-    event.to = jobq__slice_text(status.queue);
+
+    home = jobq__slice_text(status.queue);
+    event.to = home;
     if (status.state == JOBQ_FLOW_FAILED)
-        rc = apply_pending_retries(queue->store, event.to, id);
+        rc = apply_pending_retries(queue->store, home, id);
     if (rc >= 0)
-        rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event);
+        rc = jobq__txn_run(queue->store, home, store_cancellation, &event);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
-    jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
+
+    jobq__coordinator_catch_up(queue->store, home, JOBQ__CATCH_UP_MS);
     rc = jobq__flow_find(queue, id, &status);
     jobq__error_clear(); /* the request is stored, even if its effect cannot be read */
     return rc == 0 && status.finished_at_ms > 0 ? JOBQ_CANCELLED : JOBQ_CANCEL_PENDING;
@@ -116,51 +127,44 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
 
 /* ---- dead jobs ------------------------------------------------------------------------------- */
 
+/* Retries or deletes the dead (permanently failed) jobs of one flow, page by page. The flow has a
+ * key for each of them, which consists of a common prefix and the job's id. */
 typedef struct {
+    /* The request. */
     jobq__store *store;
-    jobq_slice id, home;
-    jobq_update_params update;
-    jobq__page_updater updater;         /* NULL = jobq__store_update_jobs */
-    void *context;                      /* for the updater */
+    jobq_slice flow_id, home;
+    jobq_update_params update;  /* the action, without job ids */
+    jobq__page_updater updater; /* the caller's substitute for jobq__store_update_jobs, or NULL */
+    void *context;              /* for the updater */
+    bool callbacks_only;        /* a cancelled or abandoned flow retries no members */
+
+    /* The progress. */
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
-    bool callbacks_only;                /* a cancelled or abandoned flow retries no members */
     int64_t affected;
-    bool has_pending_undos; /* a job was kept, because it has yet to compensate its work */
+    bool has_pending_undos; /* a job was not deleted, because it must first reverse its steps */
 } dead_job_iterator;
 
-/* Retries or deletes the next page of the jobs that the flow has recorded as dead. Returns 1 if
- * another page follows, 0 or an error code. */
-static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
+static bool should_update(const dead_job_iterator *iterator, jobq_slice job_id, bool was_cancelled)
 {
-    const jobq_slice prefix = jobq__member_dead_key(txn, iterator->id, jobq__slice(NULL, 0));
-    jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
+    const int64_t index = jobq__member_index(iterator->flow_id, job_id);
+    const bool is_callback = index >= JOBQ__FIRST_CALLBACK_INDEX;
+
+    if (index < 0) /* a malformed id */
+        return false;
+    if (iterator->update.action == JOBQ_UPDATE_RETRY && was_cancelled)
+        return false;
+    return is_callback || !iterator->callbacks_only;
+}
+
+/* Retries or deletes up to DEAD_PAGE jobs, and counts the results. Returns 0 or an error code. */
+static int update_jobs(dead_job_iterator *iterator, const jobq_slice *ids, size_t count)
+{
     jobq_update_params update = iterator->update;
-    jobq_slice ids[DEAD_PAGE];
     int results[DEAD_PAGE] = {0};
     int rc;
 
-    if (iterator->last_id[0]) /* with the NUL, the range begins just after that job */
-        range.from = jobq__member_dead_key(
-            txn, iterator->id, jobq__slice(iterator->last_id, sizeof(iterator->last_id)));
-    jobq__txn_prefetch_range(txn, &range);
-    rc = jobq__txn_fetch(txn);
-    if (rc < 0 || range.count == 0)
-        return rc;
-    for (size_t i = 0; i < range.count; i++) {
-        const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,
-                                          range.items[i].key.n - prefix.n);
-        const bool was_cancelled = range.items[i].value.n > 0;
-
-        jobq__format(iterator->last_id, sizeof(iterator->last_id), "%.*s", (int)id.n,
-                     (const char *)id.p);
-        if (update.action == JOBQ_UPDATE_RETRY && was_cancelled)
-            continue;
-        /* Callbacks are numbered after all members. A malformed id has the index -1. */
-        if (jobq__member_index(iterator->id, id) >=
-            (iterator->callbacks_only ? JOBQ__FIRST_CALLBACK_INDEX : 0))
-            ids[update.count++] = id;
-    }
     update.ids = ids;
+    update.count = count;
     update.results = results;
     rc = iterator->updater ? iterator->updater(iterator->context, &update)
                            : jobq__store_update_jobs(iterator->store, &update);
@@ -171,7 +175,42 @@ static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
         iterator->affected += results[i] == 0;
         iterator->has_pending_undos |= results[i] == JOBQ_EINCOMPLETE;
     }
-    return range.more;
+    return 0;
+}
+
+/* Reads the next page of keys and updates their jobs. Returns 1 if another page follows, 0 or an
+ * error code. */
+static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
+{
+    const jobq_slice prefix = jobq__member_dead_key(txn, iterator->flow_id, jobq__slice(NULL, 0));
+    jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
+    jobq_slice ids[DEAD_PAGE];
+    size_t count = 0;
+    int rc;
+
+    if (iterator->last_id[0]) {
+        /* `from` is inclusive. The id with its terminating NUL sorts just after the id itself. */
+        const jobq_slice after_last = jobq__slice(iterator->last_id, sizeof(iterator->last_id));
+
+        range.from = jobq__member_dead_key(txn, iterator->flow_id, after_last);
+    }
+    jobq__txn_prefetch_range(txn, &range);
+    rc = jobq__txn_fetch(txn);
+    if (rc < 0 || range.count == 0)
+        return rc;
+
+    for (size_t i = 0; i < range.count; i++) {
+        const jobq_slice key = range.items[i].key;
+        const jobq_slice job_id = jobq__slice((const char *)key.p + prefix.n, key.n - prefix.n);
+        const bool was_cancelled = range.items[i].value.n > 0; /* other jobs have an empty value */
+
+        jobq__format(iterator->last_id, sizeof(iterator->last_id), "%.*s", (int)job_id.n,
+                     (const char *)job_id.p);
+        if (should_update(iterator, job_id, was_cancelled))
+            ids[count++] = job_id;
+    }
+    rc = update_jobs(iterator, ids, count);
+    return rc < 0 ? rc : range.more;
 }
 
 static int update_all_pages(dead_job_iterator *iterator)
@@ -190,7 +229,7 @@ static int update_all_pages(dead_job_iterator *iterator)
 
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
 {
-    dead_job_iterator iterator = {.store = store, .id = id, .home = home};
+    dead_job_iterator iterator = {.store = store, .flow_id = id, .home = home};
 
     iterator.update.action = JOBQ_UPDATE_RETRY;
     return update_all_pages(&iterator);
@@ -205,7 +244,7 @@ static void catch_up_queues(const dead_job_iterator *iterator)
     jobq__txn txn;
 
     jobq__txn_init(&txn, iterator->store, iterator->home);
-    if (jobq__flow_summary_get(&txn, iterator->id, &summary))
+    if (jobq__flow_summary_get(&txn, iterator->flow_id, &summary))
         while (jobq__flow_next_queue(&summary.queues, &queue))
             jobq__coordinator_catch_up(iterator->store, queue, JOBQ__CATCH_UP_MS);
     jobq__txn_free(&txn);
@@ -237,41 +276,49 @@ static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *stat
         iterator->has_pending_undos)
         return 0;
     if (!iterator->update.dry_run) {
-        rc = jobq__txn_run(iterator->store, iterator->home, expire_flow, &iterator->id);
+        rc = jobq__txn_run(iterator->store, iterator->home, expire_flow, &iterator->flow_id);
         if (rc == 0)
             jobq__coordinator_catch_up(iterator->store, iterator->home, JOBQ__CATCH_UP_MS);
     }
     return rc < 0 ? rc : 1;
 }
 
-/* In update.states, JOBQ_DEAD selects the flow's dead jobs, and JOBQ_DONE asks to delete the flow
- * itself. Returns the number of affected jobs, or an error code. */
+/* Implements an operator's retry or deletion that was given the id of a flow instead of a job.
+ * Returns the number of affected jobs, or an error code. */
 int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
                           jobq__page_updater updater, void *context)
 {
     jobq_flow_status status = {0};
-    dead_job_iterator iterator = {
-        .store = queue->store, .id = id, .update = update, .updater = updater, .context = context};
+    dead_job_iterator iterator = {.store = queue->store,
+                                  .flow_id = id,
+                                  .update = update,
+                                  .updater = updater,
+                                  .context = context};
+    const bool updates_dead_jobs = update.states & JOBQ_STATE_BIT(JOBQ_DEAD);
+    const bool deletes_flow = update.states & JOBQ_STATE_BIT(JOBQ_DONE);
     int rc = jobq__flow_find(queue, id, &status);
 
-    if (rc == JOBQ_ENOTFOUND)
+    if (rc == JOBQ_ENOTFOUND) {
         jobq__error_clear();
+        return 0;
+    }
     if (rc < 0)
-        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+        return rc;
 
     iterator.home = jobq__slice_text(status.queue);
     iterator.callbacks_only =
         update.action == JOBQ_UPDATE_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
     iterator.update.states &= JOBQ_STATE_BIT(JOBQ_DEAD);
-    if (iterator.update.states) {
+    if (updates_dead_jobs) {
         rc = update_all_pages(&iterator);
         if (rc < 0)
             return jobq__count_if_failed(queue, rc);
     }
     if (iterator.affected > 0 && !update.dry_run)
         catch_up_queues(&iterator);
-    if (update.states & JOBQ_STATE_BIT(JOBQ_DONE)) {
+
+    if (deletes_flow) {
         const int deleted = delete_flow(&iterator, &status);
 
         if (deleted < 0)

@@ -9,13 +9,16 @@
  * - a sleep;
  * - a wait for a signal, a named value that is sent to the job.
  *
- * A step that must wait suspends the job, which frees its process. The job names one key of its
- * stored data that it "awaits". When that key is written or the due time comes, the handler runs
- * again from the top.
+ * A job's steps and signals are stored as key-value pairs, which each run reads into a cache. A
+ * step that must wait names one key that it "awaits", and suspends the job, which frees the
+ * process. When that key is written or the due time comes, the handler runs again from the top.
  *
- * Each step starts with jobq__step_begin. It sets *step_out to the stored state, or to RUNNING if
- * the step has yet to be carried out. It leaves `begun` NULL if the step must not proceed in this
- * run.
+ * Each step starts with jobq__step_begin, which has two outputs:
+ *
+ * - *step_out is the answer for the handler: the stored state, RUNNING if the step has yet to be
+ *   carried out, or UNDO if its undo must run instead.
+ * - `begun` is the library's own state of the step. It is NULL if the step must not proceed, for
+ *   example because an earlier step has suspended the job.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
@@ -63,8 +66,9 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
-    /* The job fails instead of committing if this run has bypassed a step that may still need its
-     * undo. SUSPENDED then tells the handler to return. */
+    /* Suppose that an earlier run completed the step "charge", and this run took a branch without
+     * it. Committing would silently drop the undo of "charge", so the job fails instead (rc is 1).
+     * The state SUSPENDED makes the handler return. */
     rc = jobq__undo_fail_if_unreached(job, "committed");
     if (rc != 0) {
         step_out->state = JOBQ_STEP_SUSPENDED;
@@ -159,8 +163,11 @@ static int check_duration(const char *what, int64_t ms, int64_t min_ms)
                                (long long)ms);
 }
 
-/* Stores `key` as the one that wakes the job; the caller suspends it. The first run also stores the
- * due time, so that later runs keep it. A `duration_ms` of -1 means no due time. */
+/* Stores `key` as the one that wakes the job, but does not suspend the job. The same store call
+ * reads the current value of `key` into the cache.
+ *
+ * For a new step, this also stores the due time and sets it in begun->record. Later runs keep that
+ * time. A `duration_ms` of -1 means no due time. */
 static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int64_t duration_ms)
 {
     jobq__step_record record = begun->record;
@@ -180,7 +187,8 @@ static bool is_due(const jobq_job *job, const jobq__begun_step *begun)
     return begun->record.due_at_ms > 0 && jobq__steps_now(job) >= begun->record.due_at_ms;
 }
 
-/* The end of a sleep is not stored, because it follows from the due time. */
+/* A sleep awaits a key that nobody writes, so only the due time wakes the job. The end of the sleep
+ * is not stored, because it follows from that time. */
 int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_step *step_out)
 {
     jobq__begun_step *begun;
@@ -197,27 +205,30 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
         if (rc < 0)
             return rc;
     }
-    if (is_due(job, begun))
+    if (is_due(job, begun)) /* a very short sleep may have ended during await_key */
         step_out->state = JOBQ_STEP_DONE;
     else
         jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
     return 0;
 }
 
+/* A wait for a signal that has any of `names`. find_signal sets the other fields. */
 typedef struct {
     const char *const *names;
     size_t count;
-    const char *found; /* the name of the oldest unused signal, or NULL */
-    jobq__step_record signal;
-    jobq__step_key key; /* of that signal, or else the key to await */
+    const char *found_name; /* of the oldest unused signal, or NULL if there is no such signal */
+    jobq__step_record found_signal;
+    jobq__step_key found_key;
+    jobq__step_key key_to_await; /* applies if no signal was found */
 } signal_wait;
 
-/* Looks for the oldest unused signal with one of the names, and sets wait->found, signal and key.
- * If there is none, wait->key is the key to await. For one name, that is the key of its next
- * signal. For several, it is the "arrival" key, which the next signal of any name writes. */
+/* Searches the cache for the oldest unused signal with one of the names.
+ *
+ * A job can await only one key. With one name, that is the key of the next signal of that name.
+ * With several, it is the next "arrival" key, which a signal of any name also writes. */
 static int find_signal(jobq_job *job, signal_wait *wait)
 {
-    jobq__steps_next_arrival(job, &wait->key);
+    jobq__steps_next_arrival(job, &wait->key_to_await);
     for (size_t i = 0; i < wait->count; i++) {
         jobq__step_key key;
         jobq__step_record record;
@@ -227,16 +238,16 @@ static int find_signal(jobq_job *job, signal_wait *wait)
         if (rc < 0)
             return rc;
         if (wait->count == 1)
-            wait->key = key;
+            wait->key_to_await = key;
         stored = jobq__steps_get(job, jobq__slice(key.bytes, key.n));
         if (!stored.p)
             continue;
         if (!jobq__step_record_decode(stored, &record))
             return jobq__steps_unreadable(job, "signal", wait->names[i]);
-        if (!wait->found || record.position < wait->signal.position) {
-            wait->found = wait->names[i];
-            wait->signal = record;
-            wait->key = key;
+        if (!wait->found_name || record.position < wait->found_signal.position) {
+            wait->found_name = wait->names[i];
+            wait->found_signal = record;
+            wait->found_key = key;
         }
     }
     return 0;
@@ -248,20 +259,21 @@ static int end_wait(jobq_job *job, jobq__begun_step *begun, const signal_wait *w
     jobq__step_record record = begun->record;
     jobq__step_write write = {.record = &record};
 
-    record.state = wait->found ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
+    record.state = wait->found_name ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
     record.ended_at_ms = jobq__steps_now(job);
     if (record.ended_at_ms < record.started_at_ms) /* await_key may have set a future start */
         record.ended_at_ms = record.started_at_ms;
-    if (wait->found) {
-        record.value = wait->signal.value;
-        record.signals = wait->count > 1 ? wait->found : NULL;
-        write.other = (jobq_kv){jobq__slice(wait->key.bytes, wait->key.n),
+    if (wait->found_name) {
+        record.value = wait->found_signal.value;
+        /* A wait for one signal is named after it, and so need not store which one it took. */
+        record.signals = wait->count > 1 ? wait->found_name : NULL;
+        write.other = (jobq_kv){jobq__slice(wait->found_key.bytes, wait->found_key.n),
                                 jobq__slice_text(JOBQ__SIGNAL_USED)};
     }
     return jobq__steps_write(job, begun, &write);
 }
 
-/* Returns NULL if out of memory. */
+/* Returns the names separated by ", ", or NULL if out of memory. */
 static const char *join_names(jobq_job *job, const signal_wait *wait)
 {
     char *text = jobq__arena_alloc(&job->arena, wait->count * (JOBQ__STEP_NAME_MAX + 2));
@@ -272,33 +284,42 @@ static const char *join_names(jobq_job *job, const signal_wait *wait)
     return text;
 }
 
-/* Ends the wait, or leaves its record SUSPENDED. */
+/* Ends the wait if a signal has arrived or the timeout has passed. Otherwise the step is left
+ * stored as SUSPENDED. */
 static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wait,
                          int64_t timeout_ms)
 {
     int rc;
 
-    if (wait->count > 1) {
+    if (wait->count > 1) { /* lets operators see what the job is waiting for */
         begun->record.signals = join_names(job, wait);
         if (!begun->record.signals)
             return jobq__error_nomem();
     }
-    while ((rc = find_signal(job, wait)) == 0 && !wait->found) {
-        const jobq_slice key = jobq__slice(wait->key.bytes, wait->key.n);
+    for (;;) {
+        jobq_slice key;
 
+        rc = find_signal(job, wait);
+        if (rc < 0)
+            return rc;
+        if (wait->found_name)
+            return end_wait(job, begun, wait);
+
+        key = jobq__slice(wait->key_to_await.bytes, wait->key_to_await.n);
         rc = await_key(job, begun, key, timeout_ms);
         if (rc < 0)
             return rc;
         if (!jobq__steps_get(job, key).p)
             return is_due(job, begun) ? end_wait(job, begun, wait) : 0;
-        /* A signal has arrived since the run read its steps, so look again. */
+
+        /* await_key found the key already written: a signal has arrived during this run, so search
+         * again. An arrival key does not contain the signal, which must be read first. */
         if (wait->count > 1) {
             rc = jobq__steps_read_signals(job);
             if (rc < 0)
                 return rc;
         }
     }
-    return rc < 0 ? rc : end_wait(job, begun, wait);
 }
 
 /* Sets *index_out to the index in wait->names of the signal that ended the wait. Fails if the
@@ -322,7 +343,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
 {
     signal_wait wait = {.names = names, .count = count};
     jobq__begun_step *begun;
-    size_t index;
+    size_t unused_index;
     int rc = check_duration("timeout", timeout_ms, /* min_ms */ -1);
 
     if (!names || count == 0)
@@ -343,9 +364,9 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
             return rc;
     }
 
-    jobq__step_show(begun, step_out);
+    jobq__step_show(begun, step_out); /* copies the record to *step_out */
     if (step_out->state == JOBQ_STEP_DONE)
-        return find_taken_name(begun, &wait, index_out ? index_out : &index);
+        return find_taken_name(begun, &wait, index_out ? index_out : &unused_index);
     if (step_out->state == JOBQ_STEP_SUSPENDED)
         jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
     return 0;

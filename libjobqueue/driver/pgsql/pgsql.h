@@ -7,17 +7,9 @@
  * Behind a pooler the session's search path is unknown and may contain another role's objects. A
  * query must therefore qualify every function and operator, or set the path first.
  *
- * Terms:
- * - exchange: one call that stores the outcomes of jobs (settlements) and reserves new jobs.
- * - seq, rank, nonce: a job's primary key, the sort key that encodes its priority, and the random
- *   number that identifies one reservation of it.
- * - mark: the index position at which a scan starts, so that it skips deleted rows.
- * - listener: a connection that has registered to be notified of new jobs. A wakeup is a
- *   notification that asks one chosen listener to fetch.
- * - watch: a long list of queues that a listener registers once for many waits.
- * - control version: a counter of pauses, restarts and cancel requests.
- * - coordinator: the code that applies limits and advances flows. It keeps its state in a key-value
- *   table (kv), and learns of job events from the table `journal`.
+ * A worker alternates between two operations. An "exchange" stores the outcomes of finished jobs
+ * ("settlements") and reserves new jobs. If there were no new jobs, a "wait" sleeps until a NOTIFY
+ * arrives. A connection that has registered for these notifications is a "listener".
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -35,33 +27,36 @@ enum {
     PG_MAX_WAKEUPS = 32
 };
 
-/* The bits of an item in the parameter `flags` of a batch push. */
+/* The bits of an item in the parameter `flags` of a batch push. A JOURNALED job belongs to a flow
+ * (a chain, batch or graph), and the result of a TRACKED job is kept. */
 enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2, PG_ITEM_TRACKED = 4 };
 
-/* The integers that settle.c sends to the stored function settle_many() for each settlement. */
+/* The integers that settle.c sends to the stored function settle_many() for each settlement. Those
+ * without a comment are the fields of jobq_counters. */
 enum {
-    PG_FIELD_SEQ,
-    PG_FIELD_NONCE,
-    PG_FIELD_OP,
-    PG_FIELD_REASON,
-    PG_FIELD_DELAY,
-    PG_FIELD_KEEP,
+    PG_FIELD_SEQ,    /* the job's primary key */
+    PG_FIELD_NONCE,  /* the random number that identifies this reservation */
+    PG_FIELD_OP,     /* JOBQ_OP_*: done, retry, dead, ... */
+    PG_FIELD_REASON, /* why the job is dead */
+    PG_FIELD_DELAY,  /* milliseconds until the retry */
+    PG_FIELD_KEEP,   /* milliseconds for which the finished job is kept */
     PG_FIELD_FAILURES,
     PG_FIELD_CRASHES,
     PG_FIELD_RELEASES,
     PG_FIELD_STALLS,
     PG_FIELD_SNOOZES,
     PG_FIELD_SNOOZED_SINCE,
-    PG_FIELD_DROP_BODY,
+    PG_FIELD_DROP_BODY, /* keep the done job without its payload */
     PG_FIELD_SUSPENSIONS,
-    PG_FIELD_AWAITS,
+    PG_FIELD_AWAITS, /* the delay ends when awaited data, such as a signal, arrives */
     PG_FIELD_SNOOZED_FOR,
-    PG_FIELD_RANK,
-    PG_FIELD_ENDS_SERIES,
+    PG_FIELD_RANK,        /* the priority as a sort key */
+    PG_FIELD_ENDS_SERIES, /* the last of several similar settlements that are applied together */
     PG_FIELD_COUNT
 };
 /* The integers and strings that describe a failure hook, the internal job that runs a dead job's
- * `failed` callback. PG_HOOK_NUMBERS and PG_HOOK_STRINGS are their counts. */
+ * `failed` callback. PG_HOOK_NUMBERS and PG_HOOK_STRINGS are their counts. POSITION says which
+ * of the call's jobs the hook belongs to. */
 enum { PG_HOOK_POSITION, PG_HOOK_VERSION, PG_HOOK_RANK, PG_HOOK_DUE, PG_HOOK_NUMBERS };
 enum {
     PG_HOOK_ID,
@@ -76,7 +71,9 @@ enum {
 /* Given to list_jobs() instead of a state, this selects the jobs that wait for a retry. */
 enum { PG_LIST_RETRYING = -1 };
 
-/* The columns that the stored function kv_read() returns. NUMBERS is an array of integers. */
+/* The coordinator, which applies limits and advances flows, keeps its state in a key-value table
+ * and learns of job events from the table `journal`. The stored function kv_read() reads both, and
+ * returns these columns. PART says what kind of row it is, and NUMBERS is an array of integers. */
 enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
 /* The values of the column PART. */
 enum {
@@ -91,7 +88,7 @@ enum {
 enum {
     PG_NOTIFY_READY = 'r',        /* a queue that all its listeners should fetch from */
     PG_NOTIFY_DELAYED = 'd',      /* a queue whose next delayed job is now due earlier */
-    PG_NOTIFY_CONTROL = 'c',      /* nothing: the control version has changed */
+    PG_NOTIFY_CONTROL = 'c',      /* nothing: there is a new pause, restart or cancel request */
     PG_NOTIFY_WAKEUP = 'w',       /* a request for one listener to fetch (wakeup.c) */
     PG_NOTIFY_ACKNOWLEDGED = 'a', /* a wakeup that a listener has acted on */
 };
@@ -117,25 +114,30 @@ typedef struct {
     bool used, prepared; /* on the current connection */
 } pgsql_statement;
 
-/* How an exchange looks for the jobs of a queue (scan_start.c). */
+/* How an exchange looks for the jobs of a queue (scan_start.c). Deleted rows stay in the index
+ * until vacuum runs, and a full scan has to step over them. A scan therefore normally starts at a
+ * "mark": the index position of the last job that this connection took. */
 enum {
     PG_SCAN_FROM_MARKS, /* scan only from the marks */
     PG_SCAN_MAY_RESCAN, /* scan again from the start if the marks yield too few jobs */
     PG_SCAN_CHECK_EMPTY /* like PG_SCAN_MAY_RESCAN, but first check whether the queue is empty */
 };
 
-/* The low-water marks of a queue: where the next scan of each rank starts (scan_start.c). */
+/* The marks of one queue. There is one for each rank, the sort key that encodes a priority. */
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
     bool valid;                /* false until the queue's first full scan */
     bool may_have_jobs;        /* the last exchange reserved jobs here, or skipped the queue */
-    int64_t epoch;             /* the marks hold while the server's counter has this value */
+    int64_t epoch;             /* the server increments its copy to invalidate the marks */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
-    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS];
+    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS]; /* the mark of each rank */
 } pgsql_marks;
 
+/* A wakeup is a notification that asks one chosen listener to fetch, so that one job does not wake
+ * every idle worker. The other listeners start a timer, and fetch at `due_us` unless the chosen one
+ * has acknowledged the wakeup by then. */
 typedef struct {
     int64_t due_us; /* monotonic */
     char payload[PG_QUEUE_MAX + 64];
@@ -153,15 +155,16 @@ typedef struct pgsql_store {
     size_t host_index; /* the host to try first, modulo the number of hosts */
     int64_t pid;       /* of the backend; 0 if unknown or pooled */
     int64_t backend_start_us;
-    int64_t lost_pid, lost_backend_start_us; /* a backend that was abandoned during a call */
-    bool pooled;                             /* the session may be shared, so keep no state in it */
-    bool listening;                          /* LISTEN has been executed */
+    /* The backend of a call that got no reply. The next connection terminates it. */
+    int64_t lost_pid, lost_backend_start_us;
+    bool pooled;    /* the session may be shared, so keep no state in it */
+    bool listening; /* LISTEN has been executed */
     pgsql_statement statements[PG_MAX_STATEMENTS];
     int statement_count;
 
     /* The current call. */
     int64_t deadline_us;
-    bool migrating;    /* selects the remedy for a missing privilege */
+    bool migrating;    /* changes the advice in a "permission denied" error */
     bool broken;       /* drop the connection when the call ends */
     bool sent;         /* the current request was completely written */
     bool unreplicated; /* the wait for synchronous standbys was cancelled */
@@ -171,7 +174,7 @@ typedef struct pgsql_store {
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_created;            /* includes entries that were evicted since */
     int64_t due_mark;                      /* -1 = none */
-    int64_t due_scan_us, due_scan_cost_us; /* time and duration of the last scan without it */
+    int64_t due_scan_us, due_scan_cost_us; /* time and duration of the last full due scan */
 
     /* wait.c: the row in the `listener` table. */
     int64_t listener_key;
@@ -179,16 +182,22 @@ typedef struct pgsql_store {
     int64_t listener_hash;       /* of the registered queues */
     int64_t registered_us;
     int64_t wait_ended_us;
-    uint64_t watch_hash;    /* of the watch whose queues are registered */
-    int64_t watch_renew_us; /* when to register them again; 0 = not registered */
+    /* A watch is a long list of queues that is registered once for many waits. */
+    uint64_t watch_hash;    /* of the registered list */
+    int64_t watch_renew_us; /* when to register it again; 0 = not registered */
+
     /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
      * next delayed job is due. The queues count as empty until a notification arrives. */
     int64_t found_empty_us; /* 0 = not known */
     int64_t empty_hash, empty_due_us;
-    int64_t control_version;              /* the last one seen */
-    bool check_found_job;                 /* the last wait ended because a query found work */
-    bool ready_job_seems_locked;          /* the exchange after that wait reserved nothing */
-    int64_t locked_backoff_ms;            /* the pause before the next try in that case */
+    int64_t control_version; /* the last seen count of pauses, restarts and cancel requests */
+
+    /* wait.c: if another transaction has locked a ready job, each wait finds the job and each
+     * exchange skips it. These fields detect that busy loop and slow it down. */
+    bool check_found_job;        /* the last wait ended because a query found work */
+    bool ready_job_seems_locked; /* the exchange after that wait reserved nothing */
+    int64_t locked_backoff_ms;   /* the pause before the next try */
+
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;
 
@@ -330,7 +339,7 @@ void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const 
 
 /* ---- scan_start.c ---------------------------------------------------------------------------- */
 
-/* Adds the parameters epochs, scan_modes, marks_at and marks_seq. */
+/* Adds the marks of these queues to an exchange: epochs, scan_modes, marks_at and marks_seq. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count);
 /* Finds or creates a queue's marks. Returns NULL if the name is too long. */
@@ -352,6 +361,9 @@ void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us,
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 
+/* Below, `summary` iterates over the array of integers in the first row of a result. Each
+ * reader consumes its own part. */
+
 /* push.c. Encodes a due time: 0 is now, a positive value is a time and a negative one is a
  * delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item);
@@ -364,24 +376,24 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
 /* journal.c. Reads an entry from a row of kv_read(). Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
                             jobq_journal_entry *entry);
-/* journal.c. Adds the commit's parameters entry_kinds, entry_txids and entry_seqs. */
+/* journal.c. Adds the parameters that identify the journal entries which the commit deletes. */
 void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *commit);
-/* journal.c. Reads three integers: flags (-1 = not reported), due_at_ms and claimed_until_ms. */
+/* journal.c. Reads whether a queue needs the coordinator, from three integers: flags (-1 = not
+ * reported), due_at_ms and claimed_until_ms. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
-/* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
+/* settle.c. Adds the parameters that describe the exchange's settlements and failure hooks. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
 /* settle.c. Adds the parameters hook_numbers and hook_strings for the jobs that run the `failed`
  * callbacks of cancelled jobs. */
 void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs,
                                    size_t count);
-/* settle.c. Sets the result of each settlement from the end of the summary, the array in the first
- * row of the exchange's result. */
+/* settle.c. Sets the result of each settlement from the end of the summary. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
 /* reserve.c. Reads the reserved jobs, and from the summary the epoch and duration of each queue's
  * scan. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce);
-/* lease.c. Adds the parameters running_seqs and running_nonces. */
+/* lease.c. Adds the jobs that the worker has started: running_seqs and running_nonces. */
 void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count);
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */

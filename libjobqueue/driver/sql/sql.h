@@ -9,15 +9,9 @@
  * Times are milliseconds since 1970 on the store's clock. Unless stated otherwise, a function
  * returns 0, or sets the last error and returns its code. The driver frees the result.
  *
- * A job's columns are named after the fields of jobq_record (driver/interface.h).
- *
- * Terms:
- * - batch: the caller's output buffer, in which results are allocated.
- * - blocked: waiting for a concurrency or rate limit. Such a job stands in a line, its lane, until
- *   it is admitted, that is, made ready.
- * - journal: the table of job events that limits and flows have yet to process.
- * - settlement: the outcome that a worker reports for a job.
- * - exchange: the call that stores settlements and reserves new jobs.
+ * A column is named after the struct field that it fills, and is documented there: for a job, see
+ * jobq_record in driver/interface.h. Results are allocated in a jobq_batch, the caller's output
+ * buffer.
  */
 #ifndef JOBQ_DRIVER_SQL_H
 #define JOBQ_DRIVER_SQL_H
@@ -27,10 +21,10 @@
 
 /* ---- ranks ----------------------------------------------------------------------------------- */
 
-/* Jobs are delivered in ascending order of rank. Each priority has two ranks: the even one for jobs
- * that have waited for a limit and been admitted, and the odd one for all others. An admission
- * stores `rank & ~1`, and `rank | 1` undoes that when the job has to wait again. For example, the
- * top priority 9 has the ranks 0 and 1, and priority 0 has 18 and 19. */
+/* Jobs are delivered in ascending order of rank. Each priority has two ranks: the top priority 9
+ * has 0 and 1, and priority 0 has 18 and 19. A job is pushed with the odd rank. If it has to wait
+ * for a concurrency or rate limit, it gets the even rank when the limit "admits" it, so that it
+ * does not wait a second time behind the ready jobs. */
 enum { JOBQ__RANKS = 20 };
 
 /* Returns the rank of a job that is not admitted. */
@@ -46,11 +40,14 @@ static inline uint8_t jobq__sql_priority(int64_t rank)
 
 /* ---- lease tokens ---------------------------------------------------------------------------- */
 
-/* A lease token identifies one reservation of a job. `seq` is the job's primary key. `nonce` is a
- * random number chosen for each reservation. `uses_journal` says that the job's settlement may have
- * to write to the journal. Only the MySQL driver sets it, to choose a statement before it has read
- * the job. */
-enum { JOBQ__TOKEN_SEQ, JOBQ__TOKEN_USES_JOURNAL, JOBQ__TOKEN_NONCE };
+/* A lease token identifies one reservation of a job. These are the indexes of its three words. */
+enum {
+    JOBQ__TOKEN_SEQ, /* the job's primary key */
+    /* Whether the job's end may have to be logged for a limit or flow. Only the MySQL driver sets
+     * this, to choose a statement before it has read the job. */
+    JOBQ__TOKEN_USES_JOURNAL,
+    JOBQ__TOKEN_NONCE /* a random number chosen for each reservation */
+};
 
 static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
 {
@@ -108,7 +105,9 @@ int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
  * is its primary key. Unused parts are 0. */
 typedef struct {
     int64_t rank, time, seq;
-    jobq_slice lane; /* blocked jobs are sorted by this first */
+    /* Only for jobs that wait for a limit: the name of the line in which they wait, such as a
+     * customer's. They are sorted by this first. */
+    jobq_slice lane;
 } jobq__sql_sort_key;
 
 /* Resets the output of a listing and decodes its cursor. The driver then selects up to
@@ -116,7 +115,7 @@ typedef struct {
  * the first page, the parts of *after_out are lower than any real value. A query that sorts in
  * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
-/* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
+/* Columns: those of jobq__sql_read_job, then the sort key's rank, time and seq. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
 /* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
@@ -127,20 +126,23 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
  * was_attempted, enqueued_at, goes_first, rank, available_at, seq, body. */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
-/* Reads a journal entry from the current row. Columns: seq, kind, group_name, old_admission,
- * new_admission, event, reason, job_count, mark, id, header, data. */
+/* Reads the current row as an entry of the journal, the log of job events that limits and flows
+ * (chains, batches and graphs) have yet to process.
+ *
+ * Columns: seq, kind, group_name, old_admission, new_admission, event, reason, job_count, mark, id,
+ * header, data. */
 int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry);
 
 /* Reads the named values that are stored with a job into params->items. The caller has already
  * advanced to the first row. Columns: key, value. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
-/* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
- * memory, and copies nothing if *rc is already an error. */
+/* Returns a copy of `array` in the batch, or NULL for an empty array, and frees the original. Sets
+ * *rc if out of memory, and copies nothing if *rc is already an error. */
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
 
-/* A saved position in a batch. A failed exchange uses it to remove the jobs that it added.
- * The batch may be NULL. */
+/* A saved position in a batch. If a transaction fails after it has reserved jobs, the driver
+ * truncates the batch to this position to drop them. The batch may be NULL. */
 typedef struct {
     jobq_record *last;
     size_t count;
@@ -148,14 +150,16 @@ typedef struct {
 jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch);
 void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
 
-/* The parameters with which a job is restored: id, name, unique_key, group_name, header, body,
+/* Converts a job to the parameters of the INSERT that restores it with its complete state.
+ *
+ * Parameters: id, name, unique_key, group_name, header, body,
  * awaited, error, result, the columns of jobq__sql_read_counters, state, rank, version,
  * available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked,
  * dedup_ms, unique_role, goes_first, has_attachments. Integers are never NULL. */
 enum { JOBQ__SQL_JOB_VALUES = 37, JOBQ__SQL_ENTRY_VALUES = 11 };
 void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES]);
-/* Those of a journal entry: group_name, id, header, data, kind, old_admission, new_admission,
- * event, reason, job_count, mark. */
+/* Does the same for a journal entry. Parameters: group_name, id, header, data, kind,
+ * old_admission, new_admission, event, reason, job_count, mark. */
 void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQL_ENTRY_VALUES]);
 
 /* ---- stats.c --------------------------------------------------------------------------------- */
@@ -171,8 +175,9 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
  * time and seq. An empty page needs no row. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
 
-/* Stores in `watch` which of its queues have work. Columns: queue, the milliseconds until the work
- * is due, and the milliseconds for which another process has locked it. */
+/* Reads which of the queues that an idle worker is watching have work. Columns: queue, the
+ * milliseconds until the work is due, and the milliseconds for which another process has locked
+ * it. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 
 /* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
@@ -185,7 +190,7 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
 /* Reads entries of the dashboard's activity log until their weights (sizes) add up to
- * range->weight. Columns: queue, label, time, weight, the sums, peak, data. */
+ * range->weight. Columns: queue, label, time, weight, each element of `sums`, peak, data. */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range);
 
 /* ---- parameters ------------------------------------------------------------------------------ */
@@ -206,7 +211,8 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
 }
 
-/* The members of jobq_tx_dialect whose queries have the same name in every driver. */
+/* Initializers for a driver's jobq_tx_dialect, the queries that run in the application's own
+ * transaction. Each driver defines these SQL_TX_* macros with its own SQL. */
 /* clang-format off */
 #define JOBQ__SQL_TX_QUERIES \
     .database_get = SQL_TX_DATABASE_GET, \
@@ -230,15 +236,15 @@ static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_co
            a->suspensions == b->suspensions;
 }
 
-/* A job's details are its error, history and result. */
+/* Whether a settlement, the outcome that a worker reports, has an error, history or result. */
 static inline bool jobq__sql_has_details(const jobq_settlement *settlement)
 {
     return settlement->error.p || settlement->history.p || settlement->stored_result.p;
 }
 
-/* Hashes a list of queue names. To compare the queues of a wait with those of an exchange, omit the
- * internal queues (those for `failed` callbacks). Every wait includes them but only some exchanges
- * do, so the hashes would otherwise differ. */
+/* Hashes a list of queue names. A driver uses this to recognize that a worker is about to wait on
+ * the same queues that its last fetch found empty. That comparison needs include_internal = false,
+ * because every wait lists the internal queues for `failed` callbacks, but only some fetches do. */
 static inline int64_t jobq__sql_hash_queues(const jobq_slice *queues, size_t n,
                                             bool include_internal)
 {

@@ -3,10 +3,14 @@
  * Keeps the jobs ("members") of a cancelled chain, batch or graph from starting. Removing them from
  * their queues takes time (cancel_members.c), so a worker may still fetch some.
  *
- * After each fetch, jobq__members_check_flows reads the state of the members' flows, with one read
- * for each "home" queue in which flows are stored, and notes a verdict in each job's record. Before
- * a job starts, jobq__member_may_start acts on that verdict: the job runs, is dropped, or is
- * postponed.
+ * After each fetch, jobq__members_check_flows reads each member's flow (its chain, batch or graph)
+ * and notes a verdict in record->flow_check. jobq__member_may_start later acts on the verdict:
+ *
+ *   PASSED      the flow is running or no longer exists        the job runs
+ *   STOPPED     the flow is cancelled or abandoned             the job ends without running
+ *   UNWANTED    a child job whose parent has stopped waiting   the job is postponed
+ *   FAILED      the check met an error                         the job is postponed
+ *   UNREADABLE  the flow's record ("summary") is damaged       the job is postponed for longer
  */
 #include "orchestration/flows/start_check.h"
 
@@ -19,7 +23,8 @@ enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
 typedef struct fetched_member {
     struct fetched_member *next;
     jobq_record *record;
-    jobq_slice flow, home;
+    jobq_slice flow; /* its id */
+    jobq_slice home; /* the queue with which the flow is stored */
 } fetched_member;
 
 /* A job may start if it has passed, or has no verdict (0) because it is not a member. */
@@ -28,20 +33,33 @@ static bool prevents_start(uint8_t flow_check)
     return flow_check > JOBQ__FLOW_CHECK_PASSED;
 }
 
+/* A job's id encodes its index in the flow. Callbacks such as `finally` are numbered after the
+ * members, and are not checked because they also run for a cancelled flow. */
+static bool is_member(jobq_slice flow, jobq_slice job_id)
+{
+    const int64_t index = jobq__member_index(flow, job_id);
+
+    return index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX;
+}
+
 /* Prepends the job to the list if it is a member. Returns 0 or JOBQ_ENOMEM. */
 static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_member **list)
 {
     jobq__header header = {0};
     const int rc = jobq__header_read(record->header, &fetched->arena, &header);
-    const int64_t index = rc < 0 ? -1 : jobq__member_index(header.flow.id, record->id);
-    const bool is_member = index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX; /* not a callback */
     fetched_member *member;
 
-    /* An unreadable header is reported when the job is decoded. */
-    if (rc != JOBQ_ENOMEM && !is_member)
+    if (rc == JOBQ_ENOMEM) {
+        record->flow_check = JOBQ__FLOW_CHECK_FAILED;
+        return jobq__error_nomem();
+    }
+    if (rc < 0) /* an unreadable header is reported when the job is decoded */
         return 0;
+    if (!is_member(header.flow.id, record->id))
+        return 0;
+
     record->flow_check = JOBQ__FLOW_CHECK_FAILED; /* until the flow has been read */
-    member = rc < 0 ? NULL : jobq_batch_alloc(fetched, sizeof(*member));
+    member = jobq_batch_alloc(fetched, sizeof(*member));
     if (!member)
         return jobq__error_nomem();
     *member = (fetched_member){*list, record, header.flow.id, header.flow.home};
@@ -49,10 +67,9 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
-/* Returns the verdict for child jobs, which run only while the job that started them waits for
- * them. If that parent no longer waits, this also cancels ("withdraws") their flow. The verdict
- * UNWANTED only postpones the fetched job, because a retried parent may want it again at any
- * moment. */
+/* Returns the verdict for a flow of child jobs, which run only while the job that started them
+ * waits for them. If that parent has failed, for example, this cancels ("withdraws") the flow. The
+ * verdict is then UNWANTED rather than STOPPED, because retrying the parent reopens the flow. */
 static uint8_t check_parent_or_cancel_flow(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     int is_waiting, rc;
@@ -61,14 +78,20 @@ static uint8_t check_parent_or_cancel_flow(jobq__txn *txn, const jobq__flow_summ
     if (summary->is_reported || jobq__flow_is_stopped(summary))
         return JOBQ__FLOW_CHECK_UNWANTED;
     is_waiting = jobq__parent_is_waiting(txn->store, txn->queue, summary);
-    jobq__txn_fail(txn, is_waiting);
-    if (is_waiting != 0)
-        return is_waiting > 0 ? JOBQ__FLOW_CHECK_PASSED : JOBQ__FLOW_CHECK_FAILED;
+    if (is_waiting < 0) {
+        jobq__txn_fail(txn, is_waiting);
+        return JOBQ__FLOW_CHECK_FAILED;
+    }
+    if (is_waiting)
+        return JOBQ__FLOW_CHECK_PASSED;
 
     rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, summary->generation,
                              /* hard */ false);
-    jobq__txn_fail(txn, rc);
-    return rc < 0 ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_UNWANTED;
+    if (rc < 0) {
+        jobq__txn_fail(txn, rc);
+        return JOBQ__FLOW_CHECK_FAILED;
+    }
+    return JOBQ__FLOW_CHECK_UNWANTED;
 }
 
 /* Returns the verdict for the members of a flow. They may run if the flow no longer exists. */
@@ -86,26 +109,38 @@ static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
     return txn->error ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_PASSED;
 }
 
-/* Checks the members that have the same home queue as the first, and removes them from the list.
- * Returns 0 or an error code. */
-static int check_and_remove_same_home(jobq__store *store, fetched_member **list)
+/* Removes the members with this home queue from the list, and returns them in the same order. */
+static fetched_member *take_members_of_home(fetched_member **list, jobq_slice home)
 {
-    const jobq_slice home = (*list)->home;
+    fetched_member *taken = NULL, **taken_end = &taken;
+
+    for (fetched_member **link = list; *link;) {
+        fetched_member *member = *link;
+
+        if (jobq__slice_equal(member->home, home)) {
+            *link = member->next;
+            *taken_end = member;
+            taken_end = &member->next;
+        } else {
+            link = &member->next;
+        }
+    }
+    *taken_end = NULL;
+    return taken;
+}
+
+/* Sets the verdicts of members that share a home queue, whose flows one store call can read.
+ * Returns 0 or an error code. */
+static int check_members(jobq__store *store, jobq_slice home, const fetched_member *members)
+{
     const fetched_member *previous = NULL;
     jobq__txn txn;
     int rc = 0;
 
     jobq__txn_init(&txn, store, home);
-    for (const fetched_member *member = *list; member; member = member->next)
-        if (jobq__slice_equal(member->home, home))
-            jobq__txn_prefetch(&txn, jobq__flow_summary_key(&txn, member->flow));
-    while (*list) {
-        const fetched_member *member = *list;
-
-        if (!jobq__slice_equal(member->home, home)) {
-            list = &(*list)->next;
-            continue;
-        }
+    for (const fetched_member *member = members; member; member = member->next)
+        jobq__txn_prefetch(&txn, jobq__flow_summary_key(&txn, member->flow));
+    for (const fetched_member *member = members; member; member = member->next) {
         if (previous && jobq__slice_equal(previous->flow, member->flow))
             member->record->flow_check = previous->record->flow_check;
         else
@@ -113,7 +148,6 @@ static int check_and_remove_same_home(jobq__store *store, fetched_member **list)
         previous = member;
         if (member->record->flow_check == JOBQ__FLOW_CHECK_UNREADABLE)
             rc = jobq__flow_unreadable(member->flow);
-        *list = member->next;
     }
 
     if (txn.error)
@@ -122,16 +156,28 @@ static int check_and_remove_same_home(jobq__store *store, fetched_member **list)
     return rc;
 }
 
-/* Lets a member run, whatever has become of its flow, if it must compensate the work that it has
- * done, as in a saga. Returns 1 if it changed the verdict to PASSED, 0 if not, or an error code. */
-static int pass_if_being_undone(jobq__store *store, jobq_record *record)
+/* Changes the verdict to PASSED for two kinds of job that must not be held back. Returns 0 or an
+ * error code. */
+static int apply_exemptions(jobq__store *store, jobq_record *record)
 {
-    const int rc =
-        prevents_start(record->flow_check) ? jobq__job_is_being_undone(store, record) : 0;
+    int is_being_undone;
 
-    if (rc != 0)
-        record->flow_check = rc > 0 ? JOBQ__FLOW_CHECK_PASSED : JOBQ__FLOW_CHECK_FAILED;
-    return rc;
+    if (!prevents_start(record->flow_check))
+        return 0;
+
+    /* A job that is reversing its earlier work, such as refunding a charge, must get to finish. */
+    is_being_undone = jobq__job_is_being_undone(store, record);
+    if (is_being_undone < 0) {
+        record->flow_check = JOBQ__FLOW_CHECK_FAILED;
+        return is_being_undone;
+    }
+    if (is_being_undone)
+        record->flow_check = JOBQ__FLOW_CHECK_PASSED;
+
+    /* A child job with its own cancel request is not postponed, but ends like any cancelled job. */
+    if (record->cancel && record->flow_check == JOBQ__FLOW_CHECK_UNWANTED)
+        record->flow_check = JOBQ__FLOW_CHECK_PASSED;
+    return 0;
 }
 
 int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
@@ -139,24 +185,24 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
     fetched_member *list = NULL;
     int result = 0;
 
-    /* Every member is `journaled` (its end is logged), so other jobs' headers need no decoding. */
+    /* Every member has the flag `journaled`, so other jobs' headers need no decoding. A verdict of
+     * STOPPED from an earlier check is final. */
     for (jobq_record *record = fetched->first; record; record = record->next)
         if (record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED &&
             collect_member(fetched, record, &list) < 0)
             result = JOBQ_ENOMEM;
     while (list) {
-        const int rc = check_and_remove_same_home(store, &list);
+        const jobq_slice home = list->home;
+        const int rc = check_members(store, home, take_members_of_home(&list, home));
 
         if (rc < 0)
             result = rc;
     }
     for (jobq_record *record = fetched->first; record; record = record->next) {
-        const int rc = pass_if_being_undone(store, record);
+        const int rc = apply_exemptions(store, record);
 
         if (rc < 0)
             result = rc;
-        if (record->cancel && record->flow_check == JOBQ__FLOW_CHECK_UNWANTED)
-            record->flow_check = JOBQ__FLOW_CHECK_PASSED; /* it ends like any cancelled job */
     }
     return result;
 }

@@ -8,10 +8,14 @@
  * transaction of a queue's background work, does as much as its commit has room for. It saves each
  * unfinished task in the payload (`subject`) of a timer, from which the next round resumes it.
  *
- * A flow's jobs are its "members", and its "summary" has its state and counters. Members and
- * callbacks are identified by an index; those of callbacks start at JOBQ__FIRST_CALLBACK_INDEX. The
- * "node" of each is the record that holds its dependents, and the job itself until that is pushed
- * (format.h).
+ * `updater` is the state of the current round.
+ *
+ * Example: in the chain A -> B, each job ("member") has a stored record, its "node". A's node lists
+ * B as a dependent, and B's node holds the job B, which is in no queue yet. When A is done, a
+ * NOTIFY task reads A's node, pushes the job in B's node, and deletes A's node.
+ *
+ * Nodes are numbered by `index`. Callbacks such as `catch` have nodes too, from
+ * JOBQ__FIRST_CALLBACK_INDEX on. The flow's state and counters are in its "summary" (format.h).
  */
 #include "orchestration/flows/tasks.h"
 
@@ -20,13 +24,20 @@
 #include "orchestration/flows/parent.h"
 
 enum {
-    MAX_READ_NODES = 500,
-    MAX_READ_BYTES = 2 << 20,
-    DELETE_PAGE = 500,
+    MAX_READ_NODES = 500,     /* per round */
+    MAX_READ_BYTES = 2 << 20, /* per round */
+    DELETE_PAGE = 500,        /* keys */
     ABANDON_RECHECK_MS = 60000,
     UNREADABLE_RETRY_MS = 10000
 };
 
+static bool is_callback_index(int64_t index)
+{
+    return index >= JOBQ__FIRST_CALLBACK_INDEX &&
+           index < JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS;
+}
+
+/* Adds the task that an earlier round has saved in a timer. A malformed task is ignored. */
 void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
 {
     jobq__decoder in = jobq__decoder_of(subject);
@@ -35,14 +46,13 @@ void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
     task.flow = jobq__updater_get_flow(updater, jobq__decode_bytes(&in));
     task.index = jobq__decode_int_in(&in, 0, UINT32_MAX);
     task.position = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
-    if (task.type == JOBQ__TASK_CALLBACK &&
-        (task.index < JOBQ__FIRST_CALLBACK_INDEX ||
-         task.index >= JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS))
+    if (task.type == JOBQ__TASK_CALLBACK && !is_callback_index(task.index))
         return;
     if (task.flow && !in.failed)
         jobq__task_add(updater, task);
 }
 
+/* Returns the id of the flow that the timer would delete, or an absent slice. */
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
 {
     jobq__decoder in = jobq__decoder_of(timer->subject);
@@ -83,7 +93,7 @@ static bool enqueue_node(jobq__flow_updater *updater, jobq__loaded_flow *flow, i
     jobq__decode_push(&in, &push);
     if (in.failed)
         return false;
-    if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH)
+    if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH) /* `catch` is told what failed */
         node.push = jobq__failure_attach(updater->txn, &flow->summary.failure, push);
     jobq__updater_route_event(
         updater,
@@ -115,7 +125,14 @@ static jobq_slice dependents_to_notify(jobq__txn *txn, const jobq__task *task)
     return jobq__node_get(txn, task->flow->id, task->index).dependents;
 }
 
-/* Prefetches the nodes that the task will enqueue, and sets its `prefetched_end`. */
+static size_t count_dependents(jobq_slice dependents)
+{
+    return dependents.n / JOBQ__DEPENDENT_SIZE;
+}
+
+/* Prefetches as many of the task's nodes as the round may still read. The task then handles those
+ * from `position` up to `prefetched_end`. With 1200 dependents, for example, the first round takes
+ * 0 to 499, and the next starts at position 500. A callback counts as a list of one. */
 static void prefetch_task(jobq__flow_updater *updater, jobq__task *task)
 {
     const jobq__loaded_flow *flow = task->flow;
@@ -130,7 +147,7 @@ static void prefetch_task(jobq__flow_updater *updater, jobq__task *task)
     } else if (task->type == JOBQ__TASK_NOTIFY) {
         const jobq_slice dependents = dependents_to_notify(updater->txn, task);
 
-        while ((size_t)task->prefetched_end < dependents.n / JOBQ__DEPENDENT_SIZE &&
+        while ((size_t)task->prefetched_end < count_dependents(dependents) &&
                prefetch_node(updater, flow, jobq__dependent_at(dependents, task->prefetched_end)))
             task->prefetched_end++;
     }
@@ -143,7 +160,7 @@ static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
     jobq__loaded_flow *flow = task->flow;
     const jobq_slice dependents = dependents_to_notify(updater->txn, task);
 
-    for (; (size_t)task->position < dependents.n / JOBQ__DEPENDENT_SIZE; task->position++) {
+    for (; (size_t)task->position < count_dependents(dependents); task->position++) {
         const int64_t index = jobq__dependent_at(dependents, task->position).index;
 
         if (task->position >= task->prefetched_end || !jobq__txn_has_room(updater->txn))
@@ -151,11 +168,13 @@ static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
         if (meet_dependency(updater, flow, index) && enqueue_node(updater, flow, index))
             flow->summary.started++;
     }
+
+    /* A damaged node also appears to have no dependents. It is reported instead of deleted. */
     if (dependents.n == 0 && jobq__node_get(updater->txn, flow->id, task->index).is_damaged)
         jobq__flow_report_damaged_node(updater, flow, task->index);
     else
         jobq__node_put(updater->txn, flow->id, task->index, (jobq__node){0}); /* deletes it */
-    flow->summary.notifying--;
+    flow->summary.notifying--; /* the number of unfinished NOTIFY tasks */
     return true;
 }
 
@@ -165,7 +184,7 @@ static bool enqueue_callback(jobq__flow_updater *updater, const jobq__task *task
     if (task->prefetched_end == task->position) /* the round had no room to read the node */
         return false;
     if (!enqueue_node(updater, task->flow, task->index))
-        task->flow->summary.open_callbacks--; /* the flow must not wait for it to end */
+        task->flow->summary.open_callbacks--; /* no job was pushed, so do not wait for one */
     return true;
 }
 
@@ -194,17 +213,18 @@ static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     jobq__txn *txn = updater->txn;
     jobq_kv_range range;
 
-    /* The flow is in use again. Clearing the time makes advance.c set a new timer later. */
+    /* The flow is in use again since the timer was set, for example because a job was retried.
+     * Clearing the time makes advance.c set a new timer later. */
     if (flow->exists && !jobq__flow_may_expire(&flow->summary)) {
         flow->summary.expires_at_ms = 0;
         return true;
     }
 
-    if (flow->exists)
+    if (flow->exists) /* frees the id that the application chose for the flow, if any */
         jobq__flow_alias_release(txn, &flow->summary);
     flow->exists = false;
     jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
-    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));
+    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id)); /* a note for `jobqueue doctor` */
     if (updater->read_bytes >= MAX_READ_BYTES || !jobq__updater_has_time(updater))
         return false;
 
@@ -247,9 +267,9 @@ static bool run_task(jobq__flow_updater *updater, jobq__task *task)
     case JOBQ__TASK_ABANDON:
         abandon_if_stalled(updater, task);
         return true;
-    case JOBQ__TASK_REPORT:
+    case JOBQ__TASK_REPORT: /* gives the outcomes of child jobs to the job that waits for them */
         return jobq__parent_report(updater, task);
-    case JOBQ__TASK_WATCH:
+    case JOBQ__TASK_WATCH: /* cancels child jobs whose parent no longer waits */
         return jobq__parent_watch(updater, task->flow);
     case JOBQ__TASK_EXPIRE:
         return delete_flow(updater, task->flow);
@@ -262,6 +282,7 @@ void jobq__tasks_run(jobq__flow_updater *updater)
 {
     jobq__txn *txn = updater->txn;
 
+    /* A task may add further tasks, so each pass takes the whole list and starts an empty one. */
     while (updater->tasks) {
         jobq__task *const first = updater->tasks;
 

@@ -8,8 +8,8 @@
  *   (jobq__run) for each running job.
  * - An inflight is this process's record of a reserved job. Its `delivery` is the part that is in
  *   shared memory and survives a crash.
- * - Data in a slot is tagged with the delivery's number, because later jobs reuse the space. A
- *   field such as run->step_delivery says which job the related fields describe.
+ * - Later jobs reuse a slot, so its data is tagged with the number of the delivery that wrote it.
+ *   For example, run->step_timeout_ms is valid only if run->step_delivery is this job's number.
  * - To end a job is to queue its outcome for the store. It is "unsettled" until that is written.
  */
 #include "worker/dispatcher/results.h"
@@ -44,12 +44,11 @@ static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__infl
     return ended_mono_ms;
 }
 
-/* Points inflight->result_data at the job's encoded result. `n` is the number of bytes after the
- * message header. A small result is in those bytes, after the error. A large one is in the child's
- * overflow buffer. If that buffer no longer belongs to this delivery, the result has already been
- * stored and is skipped. */
+/* Points inflight->result_data at the handler's return value. A small value follows the error in
+ * the message's body. A large one is in the child's overflow buffer. If that buffer no longer
+ * belongs to this delivery, the value has already been stored and is skipped. */
 static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
-                          const jobq__result_message *message, size_t n)
+                          const jobq__result_message *message, size_t body_n)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
     const uint32_t i = inflight->delivery->slot;
@@ -57,7 +56,7 @@ static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *infl
     if (message->result_n == 0)
         return;
     if (!message->result_in_overflow) {
-        if ((uint64_t)message->job_error_n + message->result_n <= n)
+        if ((uint64_t)message->job_error_n + message->result_n <= body_n)
             inflight->result_data =
                 jobq__slice((const char *)(message + 1) + message->job_error_n, message->result_n);
     } else if (atomic_load(&scheduler->children[i].slot->large_result_owner) == message->delivery &&
@@ -67,40 +66,55 @@ static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *infl
     }
 }
 
-/* Copies a result message of n bytes into `inflight` and ends the job, unless that must wait for
- * the child's exit. */
-static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
-                         jobq__inflight *inflight, const jobq__result_message *message, size_t n)
+/* Copies what the child has reported into `inflight`. The message is followed by a body of `body_n`
+ * bytes: the job's error, its return value and its log, in that order. */
+static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflight,
+                        const jobq__result_message *message, size_t body_n)
 {
-    bool handler_started = message->ran_us >= 0;
+    const char *body = (const char *)(message + 1);
 
-    child->last_stuck_ms = 0;
     inflight->delay_ms = message->delay_ms;
     inflight->ran_us = message->ran_us;
     inflight->usage = message->usage;
     inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
-
-    /* The job's error, its result and its log follow the message header, in that order. */
-    n -= sizeof(*message);
-    if (message->job_error_n > 0 && message->job_error_n <= n)
-        inflight->job_error = jobq__slice(message + 1, message->job_error_n);
-    if (message->log_n <= n) {
-        const jobq_slice text = {(const char *)(message + 1) + n - message->log_n, message->log_n};
-
-        jobq__inflight_set_log(inflight, (jobq__job_log){text, message->log_dropped});
-    }
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
     inflight->delivery->cause = message->cause;
-    if (message->has_reset_limits) /* the job saved a step, so its tries count from there */
+    /* A job that has saved a step (an intermediate result) gets all of its tries back. */
+    if (message->has_reset_limits)
         jobq__retry_reset_counters(&inflight->delivery->counters);
-    locate_result(scheduler, inflight, message, n);
 
-    /* This sets inflight->ran. Hook jobs, which run `failed` callbacks, are not counted. */
-    if (handler_started && !inflight->delivery->is_hook_job)
-        jobq__jobs_count_run(scheduler, inflight);
-    if (handler_started)
+    if (message->job_error_n > 0 && message->job_error_n <= body_n)
+        inflight->job_error = jobq__slice(body, message->job_error_n);
+    if (message->log_n <= body_n) {
+        const jobq_slice text = {body + body_n - message->log_n, message->log_n};
+
+        jobq__inflight_set_log(inflight, (jobq__job_log){text, message->log_dropped});
+    }
+    locate_result(scheduler, inflight, message, body_n);
+}
+
+/* The job's error and result point into the child's slot. Counting the job keeps that memory from
+ * being reused until the outcome is stored. */
+static void count_as_unsettled(jobq__child_state *child, jobq__inflight *inflight)
+{
+    inflight->counted_in_child = true;
+    child->unsettled++;
+}
+
+/* Applies a result message of n bytes, and ends the job unless that must wait for the child's
+ * exit. */
+static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
+                         jobq__inflight *inflight, const jobq__result_message *message, size_t n)
+{
+    const bool handler_started = message->ran_us >= 0;
+
+    child->last_stuck_ms = 0;
+    read_report(scheduler, inflight, message, n - sizeof(*message));
+    if (handler_started) {
+        jobq__jobs_count_run(scheduler, inflight); /* sets inflight->ran, except in internal jobs */
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
+    }
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
 
@@ -111,8 +125,7 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
-    inflight->counted_in_child = true;
-    child->unsettled++;
+    count_as_unsettled(child, inflight);
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
@@ -142,7 +155,7 @@ static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child,
     if (n < sizeof(*message))
         return;
     inflight = find_inflight(child, message->delivery);
-    jobq__progress_poll(scheduler, child); /* before the job ends */
+    jobq__progress_poll(scheduler, child); /* collects its last progress before the job ends */
     if (!inflight || inflight->awaits_exit)
         return;
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
@@ -189,6 +202,8 @@ void jobq__results_release(jobq__scheduler *scheduler)
 
 /* ---- deaths ---------------------------------------------------------------------------------- */
 
+enum { DEATH_TEXT_SIZE = JOBQ__FATAL_SIZE + 64 };
+
 static const struct {
     int number;
     const char *name;
@@ -206,6 +221,7 @@ static const char *signal_name(int number)
     return "signal";
 }
 
+/* Writes the fatal error that the child left in its slot, or else describes its exit status. */
 static void describe_exit(const jobq__slot *slot, char *out, size_t size)
 {
     int status = atomic_load(&slot->wait_status);
@@ -247,21 +263,27 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
     return JOBQ_OUTCOME_CRASHED;
 }
 
-/* Returns the outcome that the handler recorded before its child died (jobq_job_record_outcome), or
- * `outcome` if there is none. The job's log line then shows the recorded outcome and not the death.
- * The death is therefore logged here, unless it followed an interrupt of this job. */
-static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                           const jobq__run *run, jobq_outcome outcome,
-                                           const char *cause)
+/* Whether the handler had chosen an outcome before its child died. For example, it released the job
+ * and then crashed in its cleanup code. */
+static bool has_recorded_outcome(const jobq__run *run, uint64_t delivery_number)
 {
-    const uint64_t delivery_number = inflight->delivery->number;
+    return run && atomic_load(&run->recorded_delivery) == delivery_number &&
+           atomic_load(&run->recorded_outcome) < JOBQ_OUTCOMES;
+}
 
-    if (!run || atomic_load(&run->recorded_delivery) != delivery_number ||
-        atomic_load(&run->recorded_outcome) >= JOBQ_OUTCOMES)
-        return outcome;
-    if (atomic_load(&run->interrupt_received_by) != delivery_number)
+/* Returns the outcome that the handler chose, and copies its delay and cause to the job. */
+static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const jobq__slot *slot,
+                                           const jobq__run *run, jobq__inflight *inflight)
+{
+    /* The job's own log line will not mention the death, so log it here. After the worker has
+     * interrupted the job, the death is expected and needs no message. */
+    if (atomic_load(&run->interrupt_received_by) != inflight->delivery->number) {
+        char exit_text[DEATH_TEXT_SIZE];
+
+        describe_exit(slot, exit_text, sizeof(exit_text));
         jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
-                           inflight->delivery->id, cause);
+                           inflight->delivery->id, exit_text);
+    }
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
     inflight->delivery->cause = run->recorded_cause;
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
@@ -281,14 +303,10 @@ static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
         jobq__inflight_set_error(inflight, error);
 }
 
-/* `text` comes from describe_exit. If the master killed the child, this replaces it with the
- * reason. It then appends the handler's source location, if that is known. */
-static void add_kill_reason_and_location(const jobq__scheduler *scheduler, const jobq__slot *slot,
-                                         jobq_outcome outcome, int64_t timeout_ms, char *text,
-                                         size_t size)
+/* Writes why the master killed the child. Returns false, and writes nothing, for other deaths. */
+static bool describe_kill(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                          jobq_outcome outcome, int64_t timeout_ms, char *text, size_t size)
 {
-    const jobq_trace *trace = &slot->trace;
-
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, size, "the job exceeded its timeout of %.6g s and was killed",
                      (double)timeout_ms / 1000);
@@ -298,8 +316,14 @@ static void add_kill_reason_and_location(const jobq__scheduler *scheduler, const
         jobq__format(text, size,
                      "the job exceeded the memory limit (max_memory) of %lld MB and was killed",
                      (long long)scheduler->settings->max_memory_mb);
-    else if (atomic_load(&slot->fatal_n) > 0)
-        return; /* a fatal error already includes its location */
+    else
+        return false;
+    return true;
+}
+
+/* Appends the place in the source code where the handler was, if that is known. */
+static void append_location(const jobq_trace *trace, char *text, size_t size)
+{
     if (trace->location[0])
         jobq__format(text + strlen(text), size - strlen(text), " in %.*s() at %.*s",
                      (int)sizeof(trace->function), trace->function, (int)sizeof(trace->location),
@@ -316,53 +340,85 @@ static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_SUSPENDED;
 }
 
+/* Whether the job died inside a step, a named part of its handler that has its own timeout and
+ * backoff. */
+static bool died_in_step(const jobq__run *run, const jobq__inflight *inflight)
+{
+    return run && atomic_load(&run->step_delivery) == inflight->delivery->number;
+}
+
+/* A dead child sends no result message, so this reads the same facts from its slot. `run` may be
+ * NULL. */
+static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                               const jobq__run *run, jobq__inflight *inflight)
+{
+    const int64_t started_ms = run ? atomic_load(&run->started_ms) : 0;
+    const bool has_valid_start = started_ms > 0 && started_ms <= scheduler->now_ms;
+
+    inflight->ran_us = has_valid_start ? (scheduler->now_ms - started_ms) * 1000 : 0;
+    if (inflight->delivery->concurrency <= 1) /* CPU time and memory are measured per process */
+        inflight->usage = slot->final_usage;
+    if (died_in_step(run, inflight)) {
+        inflight->delivery->in_step = true;
+        inflight->delay_ms = run->step_backoff_ms;
+    }
+    /* A job that has saved a step, which is stored as an "attachment", gets its tries back. */
+    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
+        jobq__retry_reset_counters(&inflight->delivery->counters);
+        inflight->delivery->policy.has_attachments = true;
+    }
+}
+
+/* Gives the job an error that says how and where its child died. */
+static void set_death_error(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                            const jobq__run *run, jobq__inflight *inflight, jobq_outcome outcome)
+{
+    int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
+    char text[DEATH_TEXT_SIZE];
+    jobq__job_error error = {0};
+    bool was_killed;
+
+    if (died_in_step(run, inflight)) {
+        timeout_ms = run->step_timeout_ms;
+        error.where =
+            jobq__slice(run->running_step, strnlen(run->running_step, sizeof(run->running_step)));
+    }
+
+    was_killed = describe_kill(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
+    if (!was_killed)
+        describe_exit(slot, text, sizeof(text));
+    if (was_killed || atomic_load(&slot->fatal_n) == 0) /* a fatal error includes its location */
+        append_location(&slot->trace, text, sizeof(text));
+
+    error.message = jobq__slice_text(text);
+    jobq__trace_attach(&slot->trace, &error);
+    set_error(slot, inflight, &error);
+}
+
 /* Ends a job that was running when its child died, using what the child left in shared memory. */
 static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *child,
                                 jobq__inflight *inflight, bool had_concurrent_jobs)
 {
     const jobq__slot *slot = child->slot;
-    jobq_outcome outcome = classify_death(slot, inflight->delivery->number, had_concurrent_jobs);
-    const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
-    int64_t started_ms = run ? atomic_load(&run->started_ms) : 0;
-    int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
-    char text[JOBQ__FATAL_SIZE + 64];
-    jobq__job_error error = {0};
+    const uint64_t delivery_number = inflight->delivery->number;
+    const jobq__run *run = jobq__slot_find(slot, delivery_number);
+    jobq_outcome outcome;
 
-    /* A step is a named part of a handler whose result is stored. If the job died in one, that
-     * step's backoff and timeout apply. */
-    if (run && atomic_load(&run->step_delivery) == inflight->delivery->number) {
-        inflight->delivery->in_step = true;
-        inflight->delay_ms = run->step_backoff_ms;
-        timeout_ms = run->step_timeout_ms;
-        error.where =
-            jobq__slice(run->running_step, strnlen(run->running_step, sizeof(run->running_step)));
-    }
-    inflight->ran_us = started_ms > 0 && started_ms <= scheduler->now_ms
-                           ? (scheduler->now_ms - started_ms) * 1000
-                           : 0;
-    if (inflight->delivery->concurrency <= 1)
-        inflight->usage = slot->final_usage;
-
-    describe_exit(slot, text, sizeof(text));
-    /* If this attempt stored a step (as an attachment of the job), its tries count from there. */
-    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
-        jobq__retry_reset_counters(&inflight->delivery->counters);
-        inflight->delivery->policy.has_attachments = true;
-    }
-    outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
-    add_kill_reason_and_location(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
-    error.message = jobq__slice_text(text);
-    jobq__trace_attach(&slot->trace, &error);
+    reconstruct_report(scheduler, slot, run, inflight);
+    if (has_recorded_outcome(run, delivery_number))
+        outcome = apply_recorded_outcome(scheduler, slot, run, inflight);
+    else
+        outcome = classify_death(slot, delivery_number, had_concurrent_jobs);
     if (needs_error(inflight, outcome))
-        set_error(slot, inflight, &error);
+        set_death_error(scheduler, slot, run, inflight, outcome);
 
-    /* With a done statement, the application's own transaction may have completed the job. */
+    /* A handler can ask for SQL that completes the job in the application's own transaction. That
+     * "done statement" may have been committed before the child died. */
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);
     jobq__jobs_end(scheduler, inflight, outcome);
-    inflight->counted_in_child = true;
-    child->unsettled++;
+    count_as_unsettled(child, inflight);
 }
 
 /* Takes the unstarted jobs back, and ends the others. A job that had finished and only awaited this
@@ -476,6 +532,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (state == JOBQ__DELIVERY_NONE)
         return;
     jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
+    /* Hook jobs are the internal jobs that run `failed` callbacks. */
     scheduler->jobs->hooks += inflight->delivery->is_hook_job;
     scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
     inflight->delay_ms = inflight->ran_us = -1;
@@ -497,6 +554,8 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     }
 }
 
+/* Takes over from a dispatcher that died. Finished jobs are ended, running jobs continue, and jobs
+ * that have not started are taken back from the children and returned to the store. */
 void jobq__results_recover(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->jobs->capacity; i++)

@@ -1,14 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs for a worker, in order of queue and priority, and gives the worker a lease in each
--- queue that supplies one. exchange.c calls this script, and reserve.c reads the reply.
+-- Reserves jobs for a worker, in order of queue and priority. exchange.c calls this script, and
+-- reserve.c reads the reply. The main steps are at the end of the file.
+--
+-- The worker gets a lease in each queue from which it takes a job. If it fails to renew the lease
+-- in time, periodic maintenance makes its jobs available to other workers.
 --
 -- Each queue and priority is a stream (includes/streams.lua). Within a stream, returned jobs go
 -- before new ones. A returned job was either requeued (a worker gave it back) or rescued (its
 -- worker's lease expired), and waits as a pending entry of the consumer REQUEUED or RESCUED.
 --
 -- Passing jobs through Lua is slow, so the client may follow this script with a plain XREADGROUP on
--- one stream: the "direct read". The script then stops where the new jobs of that stream begin.
+-- one stream: the "direct read". The script then reserves only what must go before the new jobs of
+-- that stream. For example, with the queues A, B and C and a direct read of B's priority 0, it
+-- reads all of A, B's more urgent streams, and the returned jobs of B's priority 0.
 --
 --   KEYS[1..n]    "{prefix:queue}" for each queue, in serving order; only one on a Cluster
 --   ARGV[1..4]    the worker and its lease (`worker` below)
@@ -97,18 +102,22 @@ local function read_sources(queue_count)
     return sources
 end
 
--- Adds the values of each queue to the reply. Returns when maintenance is next due (0: never).
+-- Adds each queue's priorities and status to the reply, and sets the flag for large jobs. Returns
+-- when maintenance is next due (0: never), which is the earliest time at which a delay, the
+-- retention of a finished job, or another worker's lease ends.
 local function report_queues(sources, server_started_at, wants_status)
     local next_due = NEVER
     for index = 1, #sources do
         local source, queue = sources[index], KEYS[index]
+        -- One EXISTS saves several reads for a queue that has no delayed jobs, no retained jobs,
+        -- and no state of limits, schedules or flows (the "coordinator" keys).
         local may_have_due_work =
             call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
 
         reply[#reply + 1] = source.priority_digits
         if wants_status and may_have_due_work then
             append_all(reply, {queue_status(queue, now)})
-        elseif wants_status then
+        elseif wants_status then -- the status of a queue with nothing to process
             local length = #reply
             reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
         end
@@ -139,7 +148,7 @@ end
 -- Gives the worker a lease in a queue. Its leases must all expire at the same time, so a valid
 -- lease in other queues is copied.
 local function create_lease(queue)
-    allow_writes_at_maxmemory(queue)
+    allow_writes_at_maxmemory(queue) -- workers must be able to drain a full server
     if tonumber(worker.expires_at) > now then
         store_lease(queue, worker.id, now, worker.expires_at, worker.lease_ms)
         reply_flags = with_flag(reply_flags, RDS_JOINED_QUEUE, true)
@@ -164,7 +173,9 @@ local function deliver(source, priority, entry_id, count, job, meta, rescue_coun
     end
 end
 
--- Transfers a returned job to the worker. `pending` is its row from pending_of().
+-- Transfers a returned job to the worker. `pending` is its row of XPENDING. A stream entry cannot
+-- be changed, so later facts about the job are in hashes, under the entry's `location`: :rescued
+-- has its crash and stall counts, and :delivery has its cancel request.
 local function redeliver(source, priority, pending)
     local entry_id, previous_consumer, _, delivery_count = unpack(pending)
     local queue, location = source.queue, priority .. ':' .. entry_id
@@ -185,7 +196,9 @@ local function redeliver(source, priority, pending)
     local cancel = call('HGET', queue .. ':delivery', location)
 
     deliver(source, priority, entry_id, delivery_count + 1, job, meta, rescue_counters, cancel)
-    if delivery_count > 0 then -- 0 if it was requeued without a delivery, as in reserve_new()
+    -- An earlier delivery may have saved attachments. The count is 0 for a job that no worker has
+    -- received, such as the surplus in reserve_new().
+    if delivery_count > 0 then
         local id = id_and_key(job, priority, entry_id)
         reply[#reply + 1] = job_has_attachments(queue, id) and 1 or 0
     end
@@ -218,7 +231,8 @@ local function reserve_returned(source, priority)
         end
     end
 
-    -- If the budget for rescued jobs has left some of them in the stream, it is not exhausted.
+    -- The worker may accept 10 jobs but only 1 rescued job. A second rescued job then stays ready
+    -- although the overall budget is not spent, and the reply must not claim that no jobs remain.
     if budget.rescued_jobs == 0 and has_flag(reply_flags, RDS_EXHAUSTED) and
         not is_budget_spent() then
         reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, #pending_of(stream, RESCUED, 1) == 0)
@@ -260,7 +274,7 @@ local function reserve_new(source, priority)
                 deliver(source, priority, entry_id, 1, decode_entry(fields))
             end
         end
-        if #surplus > 0 then -- requeue these without counting a delivery
+        if #surplus > 0 then -- read beyond the byte limit: requeue without counting a delivery
             append_all(surplus, {'RETRYCOUNT', 0, 'JUSTID'})
             call('XCLAIM', stream, GROUP, REQUEUED, 0, unpack(surplus))
         end
@@ -286,8 +300,10 @@ local function reserve_from_queue(source, direct_priority)
             reserve_new(source, priority)
         end
     end
+
+    -- With budget left and no direct read, every entry was read, so no large job is waiting.
     if source.has_large_jobs and not direct_priority and not is_budget_spent() then
-        call('DEL', source.queue .. ':has_large_jobs') -- every entry of the queue has been read
+        call('DEL', source.queue .. ':has_large_jobs')
     end
 end
 
@@ -325,6 +341,7 @@ for _, empty in ipairs(empty_streams) do
     end
 end
 
+-- Step 5: complete the reply.
 if is_budget_spent() then
     reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, false)
 end

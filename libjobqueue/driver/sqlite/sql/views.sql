@@ -7,21 +7,20 @@
 -- Each view is dropped first because tools that drop all tables, such as Laravel's migrate:fresh,
 -- can leave views behind.
 --
--- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
--- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
+-- Every job is a row of jobqueue_job, whose primary key is `seq`. An unfinished (LIVE) job also has
+-- a row in the table of its state: jobqueue_ready, _delayed, _reserved, _blocked (waiting for a
+-- concurrency or rate limit) or _rescued (ready again after its worker disappeared). The exception
+-- is a job that waits for another job's unique key, which has the key_state KEY_AWAITED.
 --
--- `seq` is a job's primary key, and `rank` is its priority as a sort key. A job that has a group,
--- such as a customer, is blocked until its limits let it run, which sets `admission`. The
--- coordinator, which applies limits and advances flows (chains and batches), learns of changes from
--- the event log jobqueue_journal. `journaled` marks the jobs of a flow. Attachments are a job's
--- stored data, such as intermediate results.
+-- Names in braces are constants and SQL fragments that the build inserts. The seemingly redundant
+-- `key_state <> {KEY_RELEASED}` lets SQLite use the partial index on the unique key.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
 CREATE VIEW jobqueue_schema_version AS
 SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_version;
 
--- The current time. It does not change during a statement.
+-- The current time in milliseconds since 1970. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
 CREATE VIEW jobqueue_clock AS
 SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
@@ -29,6 +28,12 @@ SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
 
 -- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
 -- out.
+--
+-- - A job with a group, such as a customer, is blocked until its limits "admit" it.
+-- - `rank` is the sort key. Each priority has two ranks: the even one for admitted jobs, which go
+--   first, and the odd one for all others.
+-- - `fence` counts deliveries too, but is never reset. Both are stored without the current
+--   reservation, which is added here.
 DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
 SELECT j.id, q.name AS queue, j.name,
@@ -69,7 +74,8 @@ LEFT JOIN jobqueue_worker w ON w.key = r.worker
 -- The names of internal queues start with char(1).
 WHERE substr(q.name, 1, 1) <> char(1);
 
--- The number of jobs that count against each queue's capacity.
+-- The number of jobs that count against each queue's capacity: the unfinished jobs, and the dead
+-- (permanently failed) jobs that were not cancelled.
 DROP VIEW IF EXISTS jobqueue_size;
 CREATE VIEW jobqueue_size AS
 SELECT q.id AS queue,
@@ -89,9 +95,12 @@ FROM jobqueue_queue q;
 -- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
 -- unique key, and 0 to keep it.
 --
--- is_deferred marks a push that a database server would apply only after the commit, to avoid
--- locks, and whose outcome it therefore cannot report. SQLite applies it at once. To behave like
--- the servers, it ignores the capacity and always reports 'stored'.
+-- is_deferred exists for parity with PostgreSQL and MySQL. To avoid locks, they apply some pushes
+-- only after the commit, and so cannot report the outcome. SQLite applies such a push at once, but
+-- likewise ignores the capacity and always reports 'stored'.
+--
+-- `journaled` marks a job of a flow (a chain, batch or graph). `tracked` and dedup_ms are the push
+-- options `track` and `idempotent_for`, which are only stored here.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
@@ -102,11 +111,25 @@ FROM jobqueue_job WHERE 0;
 -- A trigger has neither variables nor IF. The single row of jobqueue_push_result serves as the
 -- variables, and each statement has a WHERE clause that matches only in the case that it handles:
 --
--- 1. Delete an expired job that has the same id, and create the queue if necessary.
--- 2. Decide on the result.
--- 3. If that is 'replaced', remove the waiting job from the table of its state and overwrite it.
--- 4. If it is 'stored' or 'successor', insert the job.
--- 5. Add the job to the table of delayed, ready or blocked jobs.
+-- 1. Delete an expired job that has the same id, with its errors, history, result and attachments
+--    (saved steps). The variable `seq` is that job for now. Create the queue if necessary.
+-- 2. Decide on the result. Without a unique key it is 'stored', 'duplicate' or 'full'. If job A
+--    owns the key, the push of job B gives:
+--      on_duplicate is 0                'conflict'   B is dropped
+--      A has not started                'replaced'   B overwrites A
+--      A has started                    'successor'  B waits for A to release the key
+--      A already has the successor S    'replaced'   B overwrites S
+--    A has started, and the join `started` finds a row, if A is reserved or has attachments.
+-- 3. For 'replaced', remove the old job from the table of its state and overwrite it. In
+--    jobqueue_blocked, a job that goes ahead of its group is stored with its rank minus RANKS.
+-- 4. For 'stored' and 'successor', insert the job, and decrement the queue's free capacity
+--    (`remaining`). For 'stored', the variable `seq` then becomes the new job.
+-- 5. Add the job `seq` to the table of delayed or ready jobs or, if it is due and has a group, of
+--    blocked jobs.
+--
+-- The inserts into jobqueue_journal inform the coordinator, the background work that advances flows
+-- and applies limits. Step 1 reports that a flow has lost a dead job. Step 3 reports that the old
+-- job no longer counts against a limit.
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
 BEGIN
     -- Delete a job with the same id if its retention has expired.
@@ -258,8 +281,9 @@ BEGIN
 END;
 
 -- Inserting into this view completes a reserved job in the application's transaction. A lease token
--- identifies one reservation by the job's primary key (seq) and a random number (nonce). With
--- `tombstone`, the job is kept without its body.
+-- identifies one reservation by the job's primary key (seq) and a random number (nonce). The done
+-- job is kept for keep_ms, or deleted at once if that is 0. With `tombstone`, it is kept without
+-- its body, only to detect a repeated push of its id.
 DROP VIEW IF EXISTS jobqueue_done;
 CREATE VIEW jobqueue_done AS
 SELECT seq, nonce, 0 AS keep_ms, NULL AS result, NULL AS history, 0 AS tombstone

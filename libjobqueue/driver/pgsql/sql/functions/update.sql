@@ -5,27 +5,31 @@
 --
 -- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
 -- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired). The journal is the table through which limits and flows (chains,
--- batches and graphs) learn of job events. Attachments are named values that are stored with a job,
--- such as the saved results of its handler's steps.
+-- its worker's lease expired).
+--
+-- Retrying or deleting a job involves two kinds of bookkeeping:
+-- - journal_changes() logs the event if a limit or a flow (chain, batch or graph) counts the job.
+-- - free_capacity(queue, n) makes room for n more jobs in a queue that has a maximum size. Waiting
+--   and dead jobs occupy capacity. Done jobs and cancelled dead jobs do not.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Makes a dead job ready or blocked, with reset counters. `fresh` deletes its attachments.
+-- Makes a dead job ready or blocked, with reset counters. `fresh` deletes its attachments, the
+-- saved steps and signals, so that its handler starts from the beginning.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     job record;
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
-    -- Unlike other dead jobs, a cancelled one did not count against the capacity. Add it back.
+    -- A cancelled job occupies capacity again, hence the negative amount.
     PERFORM @.free_capacity(j.queue, -1) FROM @.job j
     WHERE j.seq = job_seq AND j.reason = {REASON_CANCELLED};
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
-        -- The job must pass its limits anew, so it returns to the sort key and the group with which
-        -- it was pushed.
+        -- The job must pass its limits anew, so this reverts what they have changed: they clear the
+        -- lowest bit of the sort key `rank` to move a job ahead, and may add a suffix to its group.
         rank = j.rank | 1, group_name = {group_without_suffix},
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
@@ -41,11 +45,11 @@ BEGIN
     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
 END $$;
 
--- Deletes jobs of one queue that have no entry, writes job_event to the journal where needed, and
--- frees their capacity. job_event also tells what the jobs were:
--- - JOB_EVENT_CLEARED: waiting jobs, which all occupied capacity.
--- - JOB_EVENT_DEAD_DELETED: dead jobs, which did unless they were cancelled.
--- - JOB_EVENT_NONE: done jobs, which did not.
+-- Deletes jobs of one queue and does the bookkeeping. The caller has removed their entries. All
+-- jobs have the same state, which job_event tells:
+-- - JOB_EVENT_CLEARED: waiting
+-- - JOB_EVENT_DEAD_DELETED: dead
+-- - JOB_EVENT_NONE: done
 CREATE OR REPLACE FUNCTION @.discard_jobs(queue_name text, seqs bigint[], job_event int)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -61,8 +65,9 @@ BEGIN
     PERFORM @.delete_jobs(seqs, now_ms);
 END $$;
 
--- Deletes locked jobs. Returns those that it could not delete, because a worker has just reserved
--- them, which needs no lock on the job.
+-- Deletes jobs whose rows in `job` the caller has locked. A worker can still reserve such a job,
+-- because it takes only the entry. A waiting job whose entry is gone is therefore not deleted, and
+-- is returned in `kept`.
 CREATE OR REPLACE FUNCTION @.delete_unreserved(seqs bigint[], OUT kept bigint[])
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -93,15 +98,25 @@ BEGIN
     END IF;
 END $$;
 
--- Applies UPDATE_RETRY, UPDATE_DELETE or UPDATE_RUN_NOW. With a new_body, a job that will run also
--- gets that payload. Returns one result per id:
+-- Applies UPDATE_RETRY, UPDATE_DELETE or UPDATE_RUN_NOW. The loop's query decides whether the
+-- action is allowed for each job, and the loop's body applies it. Deletions are collected and done
+-- together at the end.
+--
+-- - states: a bit mask of the states that a job may be in. The fragment unreserved_state computes
+--   the state of j.
+-- - fences: each job's total number of deliveries (`fence`) when the caller read the job.
+-- - only_plain: skip the jobs of flows (`journaled`) and those with attachments. The caller has to
+--   prepare their deletion, and then calls again.
+-- - new_header, new_body: a new payload for the job that is retried or run, or NULL.
+--
+-- Returns one result per id:
 -- - 0: the action was applied, or with dry_run would have been.
--- - ENOTFOUND: the job's state is not in the bit mask `states`, or the job has run since the caller
---   read its delivery count (`fences`).
--- - EPENDING: only_plain is set, and the job is a member of a flow or has attachments.
--- - ELIMIT: its retention has ended.
--- - EEXISTS: another job owns its unique key.
--- - EINVAL: it waits for an attachment, such as a signal.
+-- - ENOTFOUND: the job is missing, is in another state, or has run since the caller read it.
+-- - EPENDING: the job was skipped because of only_plain.
+-- - ELIMIT: the job's retention has ended.
+-- - EEXISTS: another job owns the unique key. A job that waits for the key is a "successor" of the
+--   owner, its "predecessor".
+-- - EINVAL: the job's handler is waiting (`awaited`), for example for a signal.
 CREATE OR REPLACE FUNCTION @.update_jobs(
     ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean,
     fences bigint[], new_header bytea, new_body bytea, history_entry bytea
@@ -144,8 +159,8 @@ BEGIN
             END IF;
             PERFORM @.end_delay(job.seq, job.available_at, now_ms);
         ELSIF job.unique_key IS NULL AND new_body IS NULL THEN
-            -- The action is UPDATE_RETRY. Without a key it cannot conflict, so it is spared the
-            -- subtransaction of the next branch.
+            -- The action is UPDATE_RETRY. A job without a unique key cannot conflict, so this
+            -- avoids the EXCEPTION block of the next branch, which costs a subtransaction.
             PERFORM @.retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN

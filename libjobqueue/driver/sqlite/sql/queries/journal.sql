@@ -5,21 +5,24 @@
 --
 -- 1. A job that has a group, such as a customer, is blocked instead of ready. A trigger counts it
 --    as an "arrival" of that group, in jobqueue_arrival.
--- 2. The coordinator "admits" the job when the limits allow it. The job becomes ready, and its
---    column `admission` gets flags that say so.
--- 3. When those flags change, for example because the job ends, a journal entry reports it. For a
---    job that is `journaled`, such as a member of a batch, the entry also says how it ended.
+-- 2. The coordinator "admits" the job when the limits allow it. The job becomes ready, and gets the
+--    flag ADMITTED in `admission`, a bit mask of JOBQ_ADMISSION_*.
+-- 3. When the job ends, its flags are cleared. A journal entry reports the old and the new flags,
+--    so that the coordinator can admit the next job of the group.
 --
 -- `seq` is a primary key, and `rank` is the priority as a sort key.
 
 -- fragment: new_admission
--- The job's flags after a change. A job without flags is not subject to limits, and gains none.
+-- The job's flags after a change that clears all but :kept_flags and sets :added_flags. If
+-- `admission` is 0, no limit counts the job, and the value stays 0.
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
 
 -- name: insert_change
--- Logs a change of the job's flags, an :event such as its completion (0 for none), or both. The
--- columns from `event` on are filled only for an event of a journaled job (`journaled` is 0 or 1).
--- Writes nothing if there is nothing to report, or if the job is already stored as done.
+-- Writes one journal entry if there is something to report about a job that is not yet done:
+-- - For limits: its flags change. This fills old_admission and new_admission.
+-- - For batches and chains, whose jobs have `journaled` = 1: an :event has occurred, such as
+--   JOB_EVENT_DEAD (0 means no event). This fills the columns from `event` on, which are otherwise
+--   0 or NULL.
 -- params: seq, kept_flags, added_flags, event, data
 INSERT INTO jobqueue_journal (
     queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
@@ -35,8 +38,9 @@ WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (jou
 UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
 
 -- name: keep_group_order
--- Raises the due time of new jobs to that of the last blocked job of their group. This applies only
--- after the system clock was set back, when the new jobs would overtake the older ones.
+-- Keeps new jobs from overtaking their group after the system clock was set back. If a job was
+-- blocked at 10:05 and the clock now says 10:00, new jobs of its group and rank also get 10:05. The
+-- fragment (common.sql) returns that future time. Normally it is NULL, and nothing is updated.
 -- params: first_seq, last_seq, now
 UPDATE jobqueue_job SET available_at = {latest_future_time_in_group(jobqueue_job, :now)}
 WHERE seq BETWEEN :first_seq AND :last_seq
@@ -63,9 +67,12 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
     AND available_at = :available_at AND seq = :seq;
 
 -- name: admit_job
--- Clearing the lowest bit of the rank puts the job ahead of the ready jobs of its priority that
--- have not waited for a limit. Nothing changes if the blocked job was deleted by hand. WATCHED is
--- the only flag that a blocked job can have.
+-- Admits the job that first_blocked has returned. Jobs are pushed with an odd rank, so `rank & ~1`
+-- puts this one ahead of the jobs of its priority that have not waited for a limit.
+--
+-- The conditions after `seq` verify that this is still the blocked job, whose row may have been
+-- deleted by hand. A blocked job has no flag except perhaps WATCHED, which the coordinator sets in
+-- order to get a journal entry if the job is removed.
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
@@ -73,7 +80,7 @@ WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_a
 
 -- name: insert_shortfall
 -- Reports that the group had :job_count fewer blocked jobs than the coordinator wanted to admit.
--- :flags and :mark are copied from its request.
+-- :flags and :mark are values from the coordinator's request, which the driver only hands back.
 -- params: queue, group_name, flags, job_count, mark
 INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
 VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :job_count, :mark);
