@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/admin/unknown_queues.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "driver/store.h"
@@ -222,4 +223,14 @@ int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *strin
         if (code || *p == '\0')
             return code;
     }
+}
+
+static void print_notice(void *cli, const char *message)
+{
+    jobq__cli_notice(cli, "%s", message);
+}
+
+void jobq__cli_warn_unknown_queues(jobq__cli *cli, const char *const *names, size_t count)
+{
+    jobq__queue_warn_unknown(cli->queue, names, count, print_notice, cli);
 }

@@ -124,5 +124,7 @@ int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *strin
 int jobq__cli_split_arguments(jobq__cli *cli, jobq__arg_list *out);
 /* Appends the names of all queues in the open store. */
 int jobq__cli_list_queues(jobq__cli *cli, jobq__arg_list *out);
+/* Prints a note for each queue that the open store does not know, because it may be mistyped. */
+void jobq__cli_warn_unknown_queues(jobq__cli *cli, const char *const *names, size_t count);
 
 #endif

@@ -59,3 +59,9 @@ fill_queue() {
     assert_stdout_contains 'a:b:1: backlog 0'
     assert_usage_error 'non-negative integer' status --max=-1
 }
+
+@test "status --max points out an unknown queue on a terminal" {
+    push a --queue=mail
+    run_on_terminal 0 'status mial --max=1'
+    assert_stdout_contains 'did you mean'
+}

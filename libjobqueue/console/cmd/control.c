@@ -15,7 +15,6 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
-#include "api/admin/unknown_queues.h"
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
@@ -23,18 +22,13 @@
 
 /* ---- pause, resume --------------------------------------------------------------------------- */
 
-static void print_notice(void *cli, const char *message)
-{
-    jobq__cli_notice(cli, "%s", message);
-}
-
 /* Opens the store and warns about queue names that look like typing errors. */
 static int open_for_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     const int code = jobq__cli_open(cli);
 
     if (code == 0 && !cli->parsed.all && !cli->store_missing)
-        jobq__queue_warn_unknown(cli->queue, queues->items, queues->count, print_notice, cli);
+        jobq__cli_warn_unknown_queues(cli, queues->items, queues->count);
     return code;
 }
 

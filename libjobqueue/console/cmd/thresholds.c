@@ -45,6 +45,9 @@ static int run_checks(jobq__cli *cli, queue_check *checks, size_t n)
 
         if (jobq_queue_stats(cli->queue, check->queue, strlen(check->queue), check->stats) < 0)
             return jobq__cli_fail(cli);
+        /* Not from cron, which would mail the note for as long as a new queue is unused. */
+        if (cli->terminal.tty_err && cli->parsed.args.count)
+            jobq__cli_warn_unknown_queues(cli, &check->queue, 1);
         check->over_max = check->max >= 0 && check->stats[JOBQ_STAT_BACKLOG] > check->max;
         check->over_age = cli->parsed.max_age_ms >= 0 &&
                           check->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > cli->parsed.max_age_ms;
