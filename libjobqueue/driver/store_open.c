@@ -124,35 +124,33 @@ static int add_client_option(struct query_options *query, const char *name, cons
 static const char *option_name_at(void *user_data, size_t i)
 {
     const struct query_options *query = user_data;
-    const char *const *client_name = query->store->driver->client_options, *name;
-    size_t library_count = 0;
+    const char *const *client_names = query->store->driver->client_options;
+    size_t own_count = 0;
 
-    while ((name = jobq__conf_next_name(query->conf, library_count)) != NULL)
-        if (library_count++ == i)
-            return name;
-    for (i -= library_count; client_name && *client_name && i > 0; i--)
-        client_name++;
-    return client_name ? *client_name : NULL;
+    while (jobq__conf_next_name(query->conf, own_count))
+        own_count++;
+    if (i < own_count)
+        return jobq__conf_next_name(query->conf, i);
+    for (size_t k = 0; client_names && client_names[k]; k++)
+        if (own_count + k == i)
+            return client_names[k];
+    return NULL;
 }
 
-enum { NOT_A_STRING = 0 }; /* in place of a config_offset */
-
-/* Driver-specific options, with their offsets in the settings and in the driver config. */
+/* Those of our options that only some drivers support. */
 static const struct {
     const char *name;
-    size_t setting_offset, config_offset;
+    size_t setting_offset; /* also the option's index in jobq_conf.is_set */
 } driver_options[] = {
-    {"synchronous", offsetof(jobq__settings, synchronous),
-     offsetof(jobq_driver_config, synchronous)},
-    {"prefix", offsetof(jobq__settings, prefix), offsetof(jobq_driver_config, prefix)},
-    {"schema", offsetof(jobq__settings, schema), offsetof(jobq_driver_config, schema)},
-    {"ca", offsetof(jobq__settings, ca), offsetof(jobq_driver_config, ca)},
-    {"cert", offsetof(jobq__settings, cert), offsetof(jobq_driver_config, cert)},
-    {"key", offsetof(jobq__settings, key), offsetof(jobq_driver_config, key)},
-    /* These are listed only for validation. fill_driver_config copies them individually. */
-    {"verify", offsetof(jobq__settings, verify), NOT_A_STRING},
-    {"listen", offsetof(jobq__settings, listen), NOT_A_STRING},
-    {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), NOT_A_STRING},
+    {"synchronous", offsetof(jobq__settings, synchronous)},
+    {"prefix", offsetof(jobq__settings, prefix)},
+    {"schema", offsetof(jobq__settings, schema)},
+    {"ca", offsetof(jobq__settings, ca)},
+    {"cert", offsetof(jobq__settings, cert)},
+    {"key", offsetof(jobq__settings, key)},
+    {"verify", offsetof(jobq__settings, verify)},
+    {"listen", offsetof(jobq__settings, listen)},
+    {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms)},
 };
 enum { DRIVER_OPTION_COUNT = JOBQ_ARRAY_LENGTH(driver_options) };
 
@@ -213,26 +211,27 @@ static int apply_option(void *user_data, const char *name, const char *value, si
         jobq__error_clear();
         return add_client_option(query, name, value);
     }
-    /* If the option exists but not for connections, jobq_conf_check has already set an error. */
+    /* For one of our options that does not belong in a DSN, such as a worker's, jobq_conf_check has
+     * already set the error. */
     return jobq__conf_is_option(name) ? jobq__error_code() : unknown_option_error(query, name);
 }
 
-/* Adds the options of the query string to `conf`, whose own values take precedence. A merge
- * overwrites its destination, so the result is built in the scratch object `merged` and copied
- * back. */
+/* Adds the options of the query string to `conf`, whose own values take precedence. In
+ * jobq_conf_merge(to, from), the values of `from` win. The DSN is therefore parsed into the empty
+ * `scratch`, `conf` is merged over it, and the result is copied back. */
 static int merge_dsn_options(jobq__store *store, const char *dsn, jobq_conf *conf,
-                             jobq_conf *merged)
+                             jobq_conf *scratch)
 {
-    struct query_options query = {.store = store, .conf = merged};
+    struct query_options query = {.store = store, .conf = scratch};
     int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, apply_option, &query);
 
     store->config.extra = query.extra;
     store->config.extra_count = query.count;
-    rc = rc ? rc : jobq_conf_merge(merged, conf);
+    rc = rc ? rc : jobq_conf_merge(scratch, conf);
     if (rc < 0)
         return rc;
     jobq_conf_reset(conf);
-    return jobq_conf_merge(conf, merged);
+    return jobq_conf_merge(conf, scratch);
 }
 
 /* Rejects options that the driver does not support, rather than ignoring them. */
@@ -247,6 +246,13 @@ static int check_options(const jobq_driver *driver, const jobq_conf *conf)
     return 0;
 }
 
+/* Copies a string that may be NULL. Returns false if out of memory. */
+static bool copy_option(jobq__store *store, const char *value, const char **copy_out)
+{
+    *copy_out = copy_string(store, value);
+    return !value || *copy_out;
+}
+
 /* Copies the connection's options into the driver's configuration. */
 static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
 {
@@ -254,26 +260,23 @@ static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
     const jobq__settings *settings = &conf->s;
 
     config->migrate = settings->migrate;
-    /* The DSN parser has already set config->verify, to false for an option such as
-     * ssl-mode=REQUIRED. An explicit `ca` or `verify` overrides that. */
+    /* `verify` says whether to check the server's TLS certificate. The DSN parser has set a
+     * default, which is false if the DSN only asks for encryption, as ssl-mode=REQUIRED does. The
+     * default applies unless the user has given `ca` or `verify`. */
     if (settings->ca || jobq__conf_is_set(conf, verify))
         config->verify = settings->verify;
     config->verify_explicit = jobq__conf_is_set(conf, verify);
     config->listen = settings->listen;
     config->read_timeout_ms = settings->read_timeout_ms;
     config->connect_timeout_ms = settings->connect_timeout_ms;
-    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++) {
-        const char *const *from =
-            (const void *)((const char *)settings + driver_options[i].setting_offset);
-        const char **to = (void *)((char *)config + driver_options[i].config_offset);
-
-        if (driver_options[i].config_offset == NOT_A_STRING)
-            continue;
-        *to = copy_string(store, *from);
-        if (*from && !*to)
-            return jobq__error_nomem();
-    }
-    return check_options(store->driver, conf);
+    if (!copy_option(store, settings->synchronous, &config->synchronous) ||
+        !copy_option(store, settings->prefix, &config->prefix) ||
+        !copy_option(store, settings->schema, &config->schema) ||
+        !copy_option(store, settings->ca, &config->ca) ||
+        !copy_option(store, settings->cert, &config->cert) ||
+        !copy_option(store, settings->key, &config->key))
+        return jobq__error_nomem();
+    return 0;
 }
 
 static int file_dsn_error(const jobq_driver *driver, const char *problem)
@@ -328,15 +331,16 @@ static int resolve_file(jobq__store *store)
 static int check_has_authority(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
+    const bool is_server = (store->driver->features & JOBQ_FEATURE_SHARED) &&
+                           !(store->driver->features & JOBQ_FEATURE_FILE);
 
-    if (!(store->driver->features & JOBQ_FEATURE_SHARED) ||
-        (store->driver->features & JOBQ_FEATURE_FILE) || config->host.p)
+    if (!is_server || config->host.p)
         return 0;
     return jobq__error_config("the %s DSN lacks \"//\"; use %s://HOST/...", config->scheme,
                               config->scheme);
 }
 
-static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *merged)
+static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *scratch)
 {
     const char *resolved_dsn = NULL;
     int rc = resolve_dsn(store, dsn, &resolved_dsn);
@@ -358,24 +362,25 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
     if (!store->driver)
         return jobq__error_code();
     rc = check_has_authority(store);
-    rc = rc ? rc : merge_dsn_options(store, resolved_dsn, conf, merged);
+    rc = rc ? rc : merge_dsn_options(store, resolved_dsn, conf, scratch);
     rc = rc ? rc : fill_driver_config(store, conf);
+    rc = rc ? rc : check_options(store->driver, conf);
     return rc < 0 ? rc : resolve_file(store);
 }
 
 int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
 {
     jobq__store *store = jobq__zalloc(sizeof(*store));
-    jobq_conf *merged = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
+    jobq_conf *scratch = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq_conf *defaults = conf ? NULL : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     int rc;
 
-    if (store && merged && (conf || defaults))
-        rc = init_store(store, dsn, conf ? conf : defaults, merged);
+    if (store && scratch && (conf || defaults))
+        rc = init_store(store, dsn, conf ? conf : defaults, scratch);
     else
         rc = jobq__error_nomem();
 
-    jobq_conf_free(merged);
+    jobq_conf_free(scratch);
     jobq_conf_free(defaults);
     if (rc < 0) {
         jobq__store_free(store);
@@ -398,6 +403,8 @@ static int copy_location(jobq__store *copy, const jobq__store *store)
     return copy->connection && (copy->file || !store->file) ? 0 : jobq__error_nomem();
 }
 
+/* Creates a second handle for the same store. The in-memory store, which lacks JOBQ_FEATURE_SHARED,
+ * can have only one. */
 int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out)
 {
     jobq__store *copy = NULL;

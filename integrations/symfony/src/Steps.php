@@ -79,7 +79,7 @@ final class Steps
             return $this->inPlaceJobs[$message] ??= (object) ['id' => bin2hex(random_bytes(16))];
         }
 
-        return Transport::stampOf($this->envelope())->job ?? throw new LogicException('The message is not reserved.');
+        return $this->jobStamp()->job ?? throw new LogicException('The message is not reserved.');
     }
 
     /**
@@ -108,11 +108,15 @@ final class Steps
             /** @var T */
             return $this->inPlaceSteps()->step($name, $call, $undo ? self::withOptionalStepArgument($undo) : null);
         }
-        $values = Transport::stampOf($this->envelope())->transport->stepValues();
-        $unpack = static fn(mixed $result) => $values->unpack($name, $result);
-        $run = $this->withRetryRules(static fn(Step $step) => $values->pack($call($step)), $tries, $backoff !== null);
-        $undo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack), $tries, $backoff !== null) : null;
-        // These apply after a timeout or crash, when the retry strategy cannot be asked.
+        $serializer = $this->jobStamp()->transport->stepValues();
+        $callAndPack = static fn(Step $step) => $serializer->pack($call($step));
+        $unpack = static fn(mixed $result) => $serializer->unpack($name, $result);
+
+        $hasBackoff = $backoff !== null;
+        $run = $this->withRetryRules($callAndPack, $tries, $hasBackoff);
+        $runUndo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack), $tries, $hasBackoff) : null;
+        // After a timeout or crash, there is no exception to ask Messenger's retry strategy about. The job then uses
+        // these fixed values.
         [$defaultTries, $defaultBackoff] = $this->retries->forInterruptions($this->envelope());
 
         /** @var T */
@@ -123,7 +127,7 @@ final class Steps
                 $tries ?? $defaultTries,
                 $backoff ?? $defaultBackoff,
                 $timeout,
-                undo: $undo,
+                undo: $runUndo,
             ),
         );
     }
@@ -135,11 +139,11 @@ final class Steps
             $this->inPlaceSteps()->commit();
         } else {
             $this->job()->commit();
-            Transport::stampOf($this->envelope())->hasUndos = false;
+            $this->jobStamp()->hasUndos = false;
         }
     }
 
-    /** Returns whether this run only replays the stored steps to reach the next undo. Without a worker, no run does. */
+    /** Returns whether this run only replays the stored steps to reach the next undo. It is false without a worker. */
     public function isUndoing(): bool
     {
         return !$this->runsInPlace() && $this->job()->isUndoing();
@@ -152,7 +156,7 @@ final class Steps
      */
     public function fail(string|\Throwable $reason): never
     {
-        $run = $this->runsInPlace() ? $this->inPlaceSteps() : Transport::stampOf($this->envelope());
+        $run = $this->runsInPlace() ? $this->inPlaceSteps() : $this->jobStamp();
 
         $run->failedWith ??= is_string($reason)
             ? new UnrecoverableMessageHandlingException($reason)
@@ -237,10 +241,10 @@ final class Steps
         $unpack = static function (array $results) use ($name, &$transports): array {
             return self::unpackChildResults($name, $results, $transports);
         };
-        $undo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack)) : null;
-        [$tries, $backoff] = $undo ? $this->retries->forInterruptions($this->envelope()) : [null, null];
+        $runUndo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack)) : null;
+        [$undoTries, $undoBackoff] = $undo ? $this->retries->forInterruptions($this->envelope()) : [null, null];
         try {
-            return $unpack($this->job()->callAll($name, $children(), $within, $undo, $tries, $backoff));
+            return $unpack($this->job()->callAll($name, $children(), $within, $runUndo, $undoTries, $undoBackoff));
         } catch (ChildFailed $e) {
             $e->results = $unpack($e->results);
 
@@ -263,7 +267,7 @@ final class Steps
         $transports = array_filter(array_map($this->transports->find(...), $this->transports->names()));
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
         // In development the message may have been handled in place, so that there is no job to signal.
-        if ($this->isDevelopment && !($transports && is_string($id))) {
+        if ($this->isDevelopment && (!$transports || !is_string($id))) {
             return false;
         }
         if (!is_string($id)) {
@@ -272,30 +276,55 @@ final class Steps
             );
         }
 
-        // The id does not tell which store has the message. Those that need not wait for a commit are tried first.
-        $now = $later = [];
-        foreach ($transports as $transport) {
-            if ($transport->waitsForCommit()) {
-                $later[$transport->storeKey] = $transport;
-            } else {
-                $now[$transport->storeKey] = $transport;
-            }
-        }
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
-        $result = self::sendUntilAccepted(array_diff_key($now, $later), $send);
+
+        // The id does not tell which store has the message. Those that need not wait for a commit are tried first.
+        [$immediate, $deferred] = self::partitionStores($transports);
+        $outcome = self::sendUntilAccepted($immediate, $send);
         // A store that lacks the message throws NotFound, or returns false if the signal has a key.
-        $mayBeElsewhere = $key === null ? $result instanceof \Exception : $result !== true;
-        if ($later && $mayBeElsewhere) {
-            $result = true; // Outside a transaction, the callback replaces this at once.
-            $this->connections->afterCommit(static function () use ($later, $send, &$result): void {
-                $result = self::sendUntilAccepted($later, $send);
-                if (!is_bool($result)) {
-                    throw $result;
-                }
-            });
+        $mayBeElsewhere = $key === null ? $outcome instanceof \Exception : $outcome !== true;
+        if ($deferred && $mayBeElsewhere) {
+            return $this->sendAfterCommit($deferred, $send);
         }
 
-        return is_bool($result) ? $result : throw $result;
+        return is_bool($outcome) ? $outcome : throw $outcome;
+    }
+
+    /**
+     * Picks one transport for each store (database). A store waits for Doctrine's commit if any of its transports does.
+     *
+     * @param array<Transport> $transports
+     * @return array{array<Transport>, array<Transport>} those that send at once, and those that wait for the commit
+     */
+    private static function partitionStores(array $transports): array
+    {
+        $immediate = $deferred = [];
+        foreach ($transports as $transport) {
+            if ($transport->waitsForCommit()) {
+                $deferred[$transport->storeKey] = $transport;
+            } else {
+                $immediate[$transport->storeKey] = $transport;
+            }
+        }
+
+        return [array_diff_key($immediate, $deferred), $deferred];
+    }
+
+    /**
+     * Inside a transaction, returns true and sends the signal after the commit. Otherwise afterCommit() runs its
+     * callback at once, and this returns whether a transport has accepted the signal.
+     *
+     * @param array<Transport> $transports
+     */
+    private function sendAfterCommit(array $transports, \Closure $send): bool
+    {
+        $accepted = true;
+        $this->connections->afterCommit(static function () use ($transports, $send, &$accepted): void {
+            $outcome = self::sendUntilAccepted($transports, $send);
+            $accepted = is_bool($outcome) ? $outcome : throw $outcome;
+        });
+
+        return $accepted;
     }
 
     /**
@@ -306,18 +335,23 @@ final class Steps
      */
     private static function sendUntilAccepted(array $transports, \Closure $send): bool|\Exception
     {
+        $wasRefused = false;
+        $notFound = null;
         foreach ($transports as $transport) {
             try {
-                $result = (bool) $send($transport);
-                if ($result) {
-                    break;
+                if ($send($transport)) {
+                    return true;
                 }
+                $wasRefused = true;
             } catch (NotFound $error) {
-                $result ??= $error;
+                $notFound ??= $error;
             }
         }
+        if ($wasRefused) {
+            return false;
+        }
 
-        return $result ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
+        return $notFound ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
     }
 
     /** Returns a closure that passes its Step on if $function has a required parameter. */
@@ -329,11 +363,12 @@ final class Steps
     }
 
     /**
-     * Notes on the stamp that the handler has an undo. Returns $undo, wrapped to get the step's unserialized result.
+     * Returns $undo, wrapped to get the step's unserialized result. Also sets `hasUndos`, so that if the handler fails,
+     * StepMiddleware asks the store whether the message was cancelled and must be undone.
      */
     private function declareUndo(callable $undo, \Closure $unpack): \Closure
     {
-        Transport::stampOf($this->envelope())->hasUndos = true;
+        $this->jobStamp()->hasUndos = true;
 
         return UndoStep::wrap($undo, $unpack);
     }
@@ -342,13 +377,13 @@ final class Steps
     private function withRetryRules(\Closure $function, ?int $tries = null, bool $hasBackoff = false): \Closure
     {
         return function (Step $step) use ($function, $tries, $hasBackoff): mixed {
-            $this->current->step = $step->name;
+            $this->current->step = $step->name; // tells DeferredDispatchGuard that a step is running
             try {
                 return $function($step);
             } catch (\Throwable $e) {
                 // After fail(), the step must not be retried. This null is never stored as its result, because
                 // StepMiddleware throws the exception of fail() again before that.
-                if (Transport::stampOf($this->envelope())->failedWith) {
+                if ($this->jobStamp()->failedWith) {
                     return null;
                 }
 
@@ -373,12 +408,20 @@ final class Steps
     /** Whether steps are simply called, because no worker can store them. */
     private function runsInPlace(): bool
     {
+        // In dev and test, a message from another transport, such as in-memory://, is no error.
         if ($this->isDevelopment && !$this->current->envelope) {
             return true;
         }
+        // If a handler dispatches a message synchronously, that inner message has no worker, even if the outer one has.
         $envelope = $this->current->innermost ?? $this->current->envelope;
 
         return !$envelope?->last(ConsumedByWorkerStamp::class);
+    }
+
+    /** Returns the stamp that holds the message's job, its transport and the state of this run. */
+    private function jobStamp(): JobStamp
+    {
+        return Transport::stampOf($this->envelope());
     }
 
     private function envelope(): Envelope

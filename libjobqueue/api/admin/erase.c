@@ -1,26 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements erasure: deletes one person's jobs in all states, with the data derived from them, for
- * example after a GDPR request (rule F10 in doc/reference/behaviour.md). action.c calls this for a
- * command such as "jobqueue forget --state=any --tag=user:42". One pass over the store (a "round")
- * has three parts:
+ * example after a GDPR request. action.c calls jobq__erase_matches, at the end of this file, for a
+ * command such as "jobqueue forget --state=any --tag=user:42".
  *
- * 1. It finds the matching jobs, and marks them as erased in their flows (chains, batches and
- *    graphs; erase_flows.h). That comes first, so that no flow takes a deletion for a failure, and
- *    so that an interrupted erasure can be repeated. It also finds the jobs that must be kept,
- *    because other people's jobs need them (erase_related.h) or their effects may still have to be
- *    compensated ("undone"; erase_undos.h).
- * 2. It deletes the jobs (remove.h) and their failure hooks. A failure hook is an internal job that
- *    runs a dead job's `failed` callback, and contains its error message.
- * 3. It deletes the flows that had no other jobs.
+ * One pass over the store (a "round") has three parts:
  *
- * If workers are running, a second round removes what jobs have stored meanwhile, such as their
- * summaries (their entries in the history of done jobs). Finally, the framework's own records are
- * erased, such as Laravel's failed_jobs (external_records.h).
+ * 1. Find the jobs, and mark them as erased in their flows (chains, batches and graphs). Marking
+ *    comes first, so that no flow takes a deletion for a failure, and so that an interrupted
+ *    erasure can be repeated.
+ * 2. Delete the jobs, and the pending calls of their `failed` callbacks.
+ * 3. Delete the flows that had no other jobs.
  *
- * Part 1 collects three sets of ids: `matched` has the jobs that match the filter, `in_flows` those
- * of which a flow stores a matching copy, and `derived` their child jobs and callbacks.
- * jobq__erasure_has_job tells whether a job is in one of these sets and need not be kept.
+ * If workers are running, a second round removes what they have stored meanwhile. Finally, the
+ * framework erases its own records, such as Laravel's failed_jobs.
+ *
+ * Part 1 fills these sets of job ids in jobq__erasure:
+ *
+ * - `matched`: the jobs that match the filter.
+ * - `in_flows`: the jobs whose payload or result matches where a flow stores it.
+ * - `derived`: the child jobs and callbacks of the jobs above.
+ * - `kept`: the jobs that must stay, and are reported to the user. Examples are a Laravel chain
+ *   that also has other people's jobs, and a job that may still have to refund a charge.
+ *
+ * jobq__erasure_has_job is true for a job that is in one of the first three sets and not in
+ * `kept`.
  */
 #include "api/admin/erase.h"
 
@@ -42,7 +46,7 @@
 
 enum {
     PAGE_ITEMS = 100,
-    SUMMARY_DELAY_MS = 1500 /* workers store the summaries of done jobs once a second */
+    HISTORY_DELAY_MS = 1500 /* workers write the history of done jobs once a second */
 };
 
 bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filter)
@@ -52,12 +56,13 @@ bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filte
            (filter->tag || filter->arg || filter->group || filter->search);
 }
 
-/* Processes the pending events of all queues. They can contain results and whole jobs, which the
- * erasure would not find there. */
-static void catch_up_queues(const jobq__erasure *erasure)
+/* An unprocessed event, such as "a job of this batch is done", can contain a result or a whole job.
+ * Events are not searched, so this processes them, which moves their data to flows and queues. */
+static void process_pending_events(const jobq__erasure *erasure)
 {
-    for (const jobq_record *listed = erasure->queues.first;
-         listed && !erasure->run->action->dry_run; listed = listed->next)
+    if (erasure->run->action->dry_run)
+        return;
+    for (const jobq_record *listed = erasure->queues.first; listed; listed = listed->next)
         jobq__coordinator_catch_up(erasure->store, listed->queue, JOBQ__CATCH_UP_MS);
 }
 
@@ -68,7 +73,9 @@ static int add_matching_job(void *context, const jobq_info *job)
     jobq__erasure *erasure = context;
     int rc = jobq__id_set_add(&erasure->matched, job->record->id);
 
+    /* Learn which argument identifies a person, such as `email` in a search for an address. */
     rc = rc < 0 ? rc : jobq__erasure_note_arguments(erasure, job);
+    /* Keep the job if a compensation needs it. Otherwise list it for marking in its flow. */
     return rc < 0 ? rc : jobq__erasure_add_member(erasure, job);
 }
 
@@ -76,42 +83,45 @@ static int add_matching_job(void *context, const jobq_info *job)
 static int find_jobs(jobq__erasure *erasure)
 {
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
-    const int rc = jobq__action_scan(erasure->run, &erasure->selection, /* has_budget */ false,
-                                     cursor, add_matching_job, erasure);
 
+    return jobq__action_scan(erasure->run, &erasure->selection, /* has_budget */ false, cursor,
+                             add_matching_job, erasure);
+}
+
+/* Counts as affected the jobs that exist only within a flow, such as the later jobs of a chain.
+ * Jobs in queues are counted when they are deleted. */
+static void count_jobs_only_in_flows(jobq__erasure *erasure)
+{
     jobq__id_set_sort(&erasure->in_flows);
-    /* Count the jobs that exist only within a flow. The others are counted when deleted. */
     for (size_t i = 0; i < erasure->in_flows.count; i++) {
         const jobq_slice id = erasure->in_flows.ids[i];
 
         if (!jobq__id_set_has(&erasure->matched, id) && !jobq__erasure_keeps_job(erasure, id))
             erasure->run->action->affected++;
     }
-    return rc;
 }
 
-/* Returns 1 if the erasure applies to the job, 0 if not, or an error code.
- *
- * For a done job, the sets of part 1 suffice, because only its summary or its result in a flow may
- * match. Any other job that is not derived is compared with the filter again, because a push may
- * have replaced its payload. */
+/* Returns 1 if the erasure applies to the job, 0 if not, or an error code. */
 static int is_selected(jobq__erasure *erasure, const jobq_info *job)
 {
     const jobq_record *record = job->record;
     const char *queue = erasure->selection.filter.queue;
 
+    /* A done job may have matched only by its history entry or by its result in a flow. The filter
+     * would miss that here, so rely on part 1. */
     if (record->state == JOBQ_DONE && jobq__erasure_has_job(erasure, record->id))
         return 1;
     if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
         return 1;
+
+    /* Apply the filter again, because a push may have replaced the payload since part 1. */
     if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
     return jobq__selection_matches(&erasure->selection, job, erasure->store);
 }
 
 /* Returns 1 to delete the job, 0 to leave it, or an error code. Sets `keeps_selected_job` if the
- * erasure applies to the job but must keep it. The reasons to keep a job are checked again, because
- * it may have been pushed or moved since part 1. */
+ * erasure applies to the job but must keep it. */
 static int decide_deletion(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
@@ -120,6 +130,8 @@ static int decide_deletion(void *context, const jobq_info *job)
 
     if (rc <= 0)
         return rc;
+    /* Part 1 has missed the job if it was pushed or moved meanwhile. Examining it adds it to `kept`
+     * if its payload also contains other people's jobs. */
     if (!jobq__erasure_keeps_job(erasure, id)) {
         rc = jobq__erasure_examine_job(erasure, job, /* is_selected */ true);
         if (rc < 0)
@@ -146,6 +158,9 @@ static int delete_jobs(jobq__erasure *erasure)
 
 /* ---- failure hooks --------------------------------------------------------------------------- */
 
+/* A failure hook is an internal job that runs a dead job's `failed` callback. It must be erased
+ * too, because it contains the dead job's error message. */
+
 /* Deletes a hook unless it has just started. Its job is added to `jobs_without_hook`, so that the
  * framework is later told to do the hook's cleanup, such as releasing locks. */
 static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
@@ -158,22 +173,31 @@ static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, 
     return rc < 0 || result < 0 ? rc : jobq__id_set_add(&erasure->run->jobs_without_hook, job_id);
 }
 
-/* Deletes the hook of the job `job_id` if that job is being erased, or reports it if it is
- * running. */
+/* Returns 1 if the erasure applies to the hook of the job `job_id`, 0 if not, or an error code. */
+static int is_hook_selected(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
+{
+    /* The hook's contents under the dead job's id and queue, in a form that the filter can test. */
+    const jobq_push contents = {.id = job_id,
+                                .queue = jobq__failure_hook_source_queue(hook->queue),
+                                .name = hook->name,
+                                .header = hook->header,
+                                .body = hook->body};
+
+    if (jobq__erasure_has_job(erasure, job_id))
+        return 1;
+    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
+     * It cannot match by an argument, because its payload is not that of the job. */
+    if (erasure->selection.filter.arg || jobq__erasure_keeps_job(erasure, job_id))
+        return 0;
+    return jobq__selection_matches_push(&erasure->selection, &contents, hook->enqueued_at_ms);
+}
+
+/* A running hook cannot be deleted, and is reported to the user instead. */
 static int delete_hook_if_selected(jobq__erasure *erasure, const jobq_record *hook,
                                    jobq_slice job_id)
 {
-    const jobq_push push = {.id = job_id,
-                            .queue = jobq__failure_hook_source_queue(hook->queue),
-                            .name = hook->name,
-                            .header = hook->header,
-                            .body = hook->body};
-    int matches = jobq__erasure_has_job(erasure, job_id);
+    const int matches = is_hook_selected(erasure, hook, job_id);
 
-    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
-     * It cannot match by an argument, because its payload is not that of the job. */
-    if (!matches && !erasure->selection.filter.arg && !jobq__erasure_keeps_job(erasure, job_id))
-        matches = jobq__selection_matches_push(&erasure->selection, &push, hook->enqueued_at_ms);
     if (matches <= 0)
         return matches;
     if (hook->state != JOBQ_RESERVED)
@@ -250,17 +274,21 @@ static int find_and_mark_jobs(jobq__erasure *erasure)
 {
     int rc;
 
-    catch_up_queues(erasure);
-    rc = jobq__erasure_find_undos(erasure);
+    process_pending_events(erasure);
+    rc = jobq__erasure_find_undos(erasure); /* lists the jobs with pending compensations */
     if (rc < 0)
         return rc;
-    rc = jobq__erasure_search_flows(erasure);
+    rc = jobq__erasure_search_flows(erasure); /* fills `in_flows` */
     if (rc < 0)
         return rc;
     if (erasure->in_flows.count > 0)
-        catch_up_queues(erasure);
+        process_pending_events(erasure);
+
     rc = find_jobs(erasure);
+    count_jobs_only_in_flows(erasure);
+    /* Add the jobs that also concern other people to `kept`. */
     rc = rc < 0 ? rc : jobq__erasure_examine_all(erasure);
+    /* Mark the jobs as erased in their flows, and fill `derived`. */
     return rc < 0 ? rc : jobq__erasure_prepare_flows(erasure);
 }
 
@@ -276,7 +304,7 @@ static int delete_jobs_hooks_and_flows(jobq__erasure *erasure)
     rc = rc < 0 ? rc : delete_hooks(erasure, /* includes_running */ true);
     if (rc < 0)
         return rc;
-    catch_up_queues(erasure);
+    process_pending_events(erasure);
     return jobq__erasure_finish_flows(erasure, has_remaining_jobs);
 }
 
@@ -293,9 +321,9 @@ static int run_round(jobq__erasure *erasure)
     return rc;
 }
 
-/* Returns 1 if a second round is needed, 0 if not, or an error code. While workers run, a job that
- * has just ended may store its summary or result after the first round. If something was skipped,
- * the user has to repeat the erasure anyway. */
+/* Returns 1 if a second round is needed, 0 if not, or an error code. A worker may store the history
+ * entry or result of a job just after the first round. If something was skipped, the user has to
+ * repeat the erasure anyway. */
 static int needs_second_round(const jobq__action_run *run)
 {
     jobq_workers *workers = NULL;
@@ -309,17 +337,20 @@ static int needs_second_round(const jobq__action_run *run)
     return rc;
 }
 
-/* Whether the framework's record of a matching job is erased. That includes a job which stays
- * because it contains other people's jobs: the user is told to delete it by its id, and that would
- * leave the record behind. */
-static bool loses_external_record(jobq__erasure *erasure, jobq_slice id)
+/* Whether to erase the framework's record of a matching job, such as its row in failed_jobs.
+ *
+ * A kept job keeps its record, with one exception. If its payload contains other people's jobs, the
+ * user is told to delete the job by its id. A deletion by id would leave the record behind, so the
+ * record is erased now. */
+static bool should_erase_external_record(jobq__erasure *erasure, jobq_slice id)
 {
     return !jobq__erasure_keeps_job(erasure, id) ||
            jobq__id_set_has(&erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS], id);
 }
 
-/* Collects the ids of the erased jobs, and of those that have failed with the error of one
- * (`failed_with_match`), and has the framework delete its records of them. */
+/* Has the framework delete its records of the erased jobs. The records of the jobs in
+ * `failed_with_match` go too: when a task of a Celery chain fails, for example, the records of the
+ * later tasks may contain its error. */
 static int erase_external_records(jobq__erasure *erasure)
 {
     jobq__id_set ids = {0};
@@ -335,7 +366,7 @@ static int erase_external_records(jobq__erasure *erasure)
     for (size_t i = 0; i < erasure->failed_with_match.count && rc == 0; i++)
         rc = jobq__id_set_add(&ids, erasure->failed_with_match.ids[i]);
     for (size_t i = 0; i < erasure->matched.count && rc == 0; i++)
-        if (loses_external_record(erasure, erasure->matched.ids[i]))
+        if (should_erase_external_record(erasure, erasure->matched.ids[i]))
             rc = jobq__id_set_add(&ids, erasure->matched.ids[i]);
     rc = rc < 0 ? rc : jobq__external_records_erase(erasure->run, &ids);
     jobq__id_set_free(&ids);
@@ -352,7 +383,7 @@ static int run_rounds(jobq__erasure *erasure)
     repeats = needs_second_round(erasure->run);
     if (repeats <= 0)
         return repeats;
-    jobq__fd_wait(/* only sleep */ -1, SUMMARY_DELAY_MS);
+    jobq__fd_wait(/* only sleep */ -1, HISTORY_DELAY_MS);
     return run_round(erasure);
 }
 
@@ -362,15 +393,18 @@ int jobq__erase_matches(jobq__action_run *run)
     const int64_t budget_ms = run->action->budget_ms;
     int rc;
 
-    /* Also select the jobs that flows enqueue during the erasure, and those that only inherit the
-     * matching argument from an earlier job. */
-    erasure.selection.includes_late_members = erasure.selection.follows_origins = true;
-    /* Lift the time limit. A later call could not continue without the sets of ids. */
+    /* Also select the jobs that flows enqueue during the erasure. */
+    erasure.selection.includes_late_members = true;
+    /* Also select the jobs that only inherit the matching argument from an earlier job. */
+    erasure.selection.follows_origins = true;
+    /* Other actions stop at a time limit and continue in a later call. An erasure must finish in
+     * this call, because its sets of ids exist only in memory. */
     run->action->budget_ms = 0;
-    jobq__queue_flush_metrics(run->queue); /* writes the summaries that this handle has buffered */
+    jobq__queue_flush_metrics(run->queue); /* writes this handle's buffered job history */
     rc = run_rounds(&erasure);
     run->action->budget_ms = budget_ms;
-    jobq__erasure_report_related(&erasure);
+
+    jobq__erasure_report_related(&erasure); /* tells the user which jobs stay, and why */
     if (rc == 0)
         rc = jobq__index_each_key(erasure.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE,
                                   report_schedule, run);

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements a "call": a step in which a handler pushes child jobs and waits for their results
- * (doc/internals/steps.md). A step is a named part of a handler whose state is stored in a record,
- * among the key-value pairs of its job. The parent occupies no process while it waits. It is
- * suspended until a key that it "awaits" is written, and its handler then runs again from the top.
+ * Implements a "call": a handler pushes child jobs and waits for their results, as in
+ * $job->callAll('resize', $children). A call is a step, a named part of a handler whose state is
+ * stored in a record among the job's key-value pairs (doc/internals/steps.md).
  *
- * 1. The first run stores the step's record and a "marker", a key which says that the parent wants
- *    the children. It pushes them as a batch (a kind of "flow"), and suspends the job.
- * 2. When all children have ended, the flow replaces the marker with a "report" of their outcomes,
- *    which wakes the parent.
+ * The parent occupies no process while it waits. It is suspended until a key that it "awaits" is
+ * written, and its handler then runs again from the top:
+ *
+ * 1. The first run stores the step's record and a "marker", a key which says that the parent still
+ *    wants the results. It pushes the children as a batch (the call's "flow"), and suspends the
+ *    job.
+ * 2. When all children have ended, the flow replaces the marker with a "report" of their outcomes.
+ *    The parent awaits the report's key, and so wakes up.
  * 3. The next run copies the report into the record. Later runs only read the record.
  *
- * A timeout or cancellation "withdraws" the flow, which cancels the children. A retry of the parent
- * reopens the same flow as its next "generation". If the parent is being undone (its steps are
- * compensated, as in a saga), the children are stopped and undone first.
+ * A timeout of the call or a cancellation of the parent cancels the active children. A retry of the
+ * parent reopens the same flow with the next `generation` number. That number is part of the keys
+ * of the marker and the report, so an old report is not mistaken for the new one.
  *
  * The main entry point is jobq__call_continue, at the end. Functions return 0 or an error code
  * unless they say otherwise.
@@ -43,15 +46,12 @@ typedef struct {
     jobq__children children;
     int64_t keys_hash;  /* of the handler's labels for the children, which must not change */
     int64_t timeout_ms; /* -1 = none */
-    /* Only while the job is being undone: */
-    bool has_active_child;
-    const char *failed_undo_id; /* of a child job, or NULL */
-} open_call;
+} call_context;
 
 static const jobq_step_value nil = {JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
 
 /* Returns the first child in that state, or NULL. */
-static const jobq_step *find_child(const open_call *call, jobq_step_state state)
+static const jobq_step *find_child(const call_context *call, jobq_step_state state)
 {
     for (size_t i = 0; i < call->children.count; i++)
         if (call->children.outcomes[i].state == state)
@@ -61,19 +61,39 @@ static const jobq_step *find_child(const open_call *call, jobq_step_state state)
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-/* Fills call->children from the step's record. Fails if the handler now passes other children than
- * it did in an earlier run. The record has two parts:
+/* A call uses two fields of its step's record:
  *
  * - `value` is the MessagePack list of the children's results.
  * - `children` has their number, keys_hash and the generation, and then for each child its outcome
  *   and the size of its result in that list. */
-static int load_children(open_call *call)
+
+/* Decodes each child's outcome, and points it to its part of `results`. Damage sets in->failed. */
+static void decode_outcomes(jobq__decoder *in, jobq_step_value results, jobq__children *children)
+{
+    size_t offset = LIST_HEADER_SIZE;
+
+    for (size_t i = 0; i < children->count && !in->failed; i++) {
+        jobq_step *child = &children->outcomes[i];
+        size_t size;
+
+        *child = jobq__child_outcome_decode(in);
+        size = (size_t)jobq__decode_int_in(in, 1, INT32_MAX);
+        in->failed |= offset + size > results.n || !child->child_id;
+        if (!in->failed && child->state == JOBQ_STEP_DONE)
+            child->value =
+                (jobq_step_value){(const char *)results.body + offset, size, JOBQ_FORMAT_MSGPACK};
+        offset += size;
+    }
+}
+
+/* Fills call->children from the step's record. Fails if the handler now passes other children than
+ * it did in an earlier run. */
+static int load_children(call_context *call)
 {
     const jobq__step_record *record = &call->step->record;
     jobq__decoder in = jobq__decoder_of(record->children);
     const int64_t count = jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
     const int64_t keys_hash = jobq__decode_int(&in);
-    size_t offset = LIST_HEADER_SIZE;
 
     call->children.generation = jobq__decode_int_in(&in, 0, INT32_MAX);
     call->children.flow = jobq__slice_text(record->flow_id);
@@ -90,18 +110,7 @@ static int load_children(open_call *call)
             "step \"%s\" of job \"%s\" called child jobs with other keys in an earlier run; "
             "compute the keys in a step, or give the call another name",
             call->step->name, call->job->id);
-    for (size_t i = 0; i < call->children.count && !in.failed; i++) {
-        jobq_step *child = &call->children.outcomes[i];
-        size_t n;
-
-        *child = jobq__child_outcome_decode(&in);
-        n = (size_t)jobq__decode_int_in(&in, 1, INT32_MAX);
-        in.failed |= offset + n > record->value.n || !child->child_id;
-        if (!in.failed && child->state == JOBQ_STEP_DONE)
-            child->value = (jobq_step_value){(const char *)record->value.body + offset, n,
-                                             JOBQ_FORMAT_MSGPACK};
-        offset += n;
-    }
+    decode_outcomes(&in, record->value, &call->children);
     return in.failed ? jobq__steps_unreadable(call->job, "step", call->step->name) : 0;
 }
 
@@ -125,7 +134,7 @@ static int add_result(jobq__buf *list, jobq_step_value value)
 }
 
 /* The reverse of load_children. */
-static int encode_children(const open_call *call, jobq__step_record *record)
+static int encode_children(const call_context *call, jobq__step_record *record)
 {
     const unsigned char header[LIST_HEADER_SIZE] = {MSGPACK_ARRAY_16,
                                                     (unsigned char)(call->children.count >> 8),
@@ -156,9 +165,10 @@ static int encode_children(const open_call *call, jobq__step_record *record)
     return rc;
 }
 
-/* Stores `record` with the children's current outcomes, atomically with the rest of `write`. The
- * outcomes are then decoded again, so that they are exactly what a later run will see. */
-static int save_record(open_call *call, jobq__step_record record, jobq__step_write write)
+/* Stores `record` with the children's current outcomes. The same atomic write can set or delete one
+ * more key (write.other), and name the key to await (write.awaited). The outcomes are then decoded
+ * again, so that they are exactly what a later run will see. */
+static int save_record(call_context *call, jobq__step_record record, jobq__step_write write)
 {
     int rc = encode_children(call, &record);
 
@@ -168,14 +178,20 @@ static int save_record(open_call *call, jobq__step_record record, jobq__step_wri
 }
 
 /* Returns the key of the call's marker or report. */
-static jobq_slice call_key(const open_call *call, char key_kind, jobq__step_key *out)
+static jobq_slice call_key(const call_context *call, char key_kind, jobq__step_key *out)
 {
     return jobq__call_key_make(out, key_kind, call->children.flow, call->children.generation);
 }
 
+/* Writing a key without a value deletes it. */
+static jobq_kv deletion_of(jobq_slice key)
+{
+    return (jobq_kv){.key = key};
+}
+
 /* Stores the call as done, or as failed with the error of its first failed child. The same write
- * deletes the marker or the report, as `key_kind` says. */
-static int finish_call(open_call *call, char key_kind)
+ * deletes the marker or the report, as `key_to_delete` says. */
+static int finish_call(call_context *call, char key_to_delete)
 {
     const jobq_step *failed = find_child(call, JOBQ_STEP_FAILED);
     jobq__step_record record = call->step->record;
@@ -187,12 +203,12 @@ static int finish_call(open_call *call, char key_kind)
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
     if (call->children.count > 0)
-        write.other.key = call_key(call, key_kind, &key);
+        write.other = deletion_of(call_key(call, key_to_delete, &key));
     return save_record(call, record, write);
 }
 
 /* Ends the call without a report. The unfinished children fail with this reason. */
-static int fail_unfinished(open_call *call, const char *reason, const char *message)
+static int fail_unfinished(call_context *call, const char *reason, const char *message)
 {
     for (size_t i = 0; i < call->children.count; i++) {
         jobq_step *child = &call->children.outcomes[i];
@@ -206,7 +222,7 @@ static int fail_unfinished(open_call *call, const char *reason, const char *mess
     return finish_call(call, JOBQ__KEY_MARKER);
 }
 
-static int read_report(open_call *call, jobq_slice report)
+static int read_report(call_context *call, jobq_slice report)
 {
     jobq__decoder in = jobq__record_open(jobq__arena_slice(&call->job->arena, report.p, report.n));
 
@@ -224,7 +240,7 @@ static int read_report(open_call *call, jobq_slice report)
 /* ---- operations on the flow ------------------------------------------------------------------ */
 
 /* Runs `operation` with the store connection of the job's worker, and returns its result. */
-static int with_store(open_call *call, int (*operation)(open_call *call, jobq__store *store))
+static int with_store(call_context *call, int (*operation)(call_context *call, jobq__store *store))
 {
     jobq__job_store_access access = {0};
     const int rc = jobq__job_acquire_store(call->job, &access);
@@ -236,7 +252,7 @@ static int with_store(open_call *call, int (*operation)(open_call *call, jobq__s
 }
 
 /* Validates the children, and gives them and their flow an id. */
-static int assign_ids(open_call *call, jobq__store *store)
+static int assign_ids(call_context *call, jobq__store *store)
 {
     char *flow = jobq__arena_alloc(&call->job->arena, JOBQ_FLOW_ID_SIZE);
 
@@ -258,13 +274,13 @@ static int assign_ids(open_call *call, jobq__store *store)
     return 0;
 }
 
-static int push_children(open_call *call, jobq__store *store)
+static int push_children(call_context *call, jobq__store *store)
 {
     return jobq__children_push(store, &call->children);
 }
 
 /* Reads the outcomes that the flow has so far. */
-static int read_outcomes_from_flow(open_call *call, jobq__store *store)
+static int read_outcomes_from_flow(call_context *call, jobq__store *store)
 {
     jobq__flow_summary summary;
     jobq__buf report = {0};
@@ -280,7 +296,8 @@ static int read_outcomes_from_flow(open_call *call, jobq__store *store)
     return rc;
 }
 
-static int withdraw(open_call *call, jobq__store *store)
+/* Tells the flow to cancel its unfinished children, and has that request processed at once. */
+static int cancel_children(call_context *call, jobq__store *store)
 {
     const int rc = jobq__call_withdraw(store, call->job->queue, call->children.flow,
                                        call->children.generation, /* hard */ false);
@@ -294,12 +311,12 @@ static int withdraw(open_call *call, jobq__store *store)
 
 /* Ends a call whose time is up. Finished children keep their outcomes, and the others are
  * cancelled. */
-static int time_out(open_call *call)
+static int time_out(call_context *call)
 {
     int rc = with_store(call, read_outcomes_from_flow);
 
     rc = rc < 0 ? rc : fail_unfinished(call, "call_timed_out", "the call timed out");
-    if (rc == 0 && with_store(call, withdraw) < 0)
+    if (rc == 0 && with_store(call, cancel_children) < 0)
         jobq__error_clear(); /* the flow will notice that its marker is gone */
     return rc;
 }
@@ -311,9 +328,9 @@ static bool is_temporary_error(int rc)
 
 /* Pushes the children that are missing, and suspends the job, unless the call has timed out or its
  * flow is gone. After a temporary store error, the job runs again soon without using an attempt. */
-static int push_and_wait(open_call *call, jobq_step *step_out)
+static int push_and_wait(call_context *call, jobq_step *step_out)
 {
-    const int64_t due_at_ms = call->step->record.due_at_ms;
+    const int64_t timeout_at_ms = call->step->record.due_at_ms; /* 0 = never */
     const int rc = with_store(call, push_children);
 
     if (rc == JOBQ_ENOTFOUND)
@@ -321,16 +338,19 @@ static int push_and_wait(open_call *call, jobq_step *step_out)
     if (rc < 0 && !is_temporary_error(rc))
         return rc;
     jobq__error_clear();
-    if (rc == 0 && due_at_ms > 0 && jobq__steps_now(call->job) >= due_at_ms)
+    if (rc < 0) {
+        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + STORE_RETRY_MS, step_out);
+        return 0;
+    }
+    if (rc == 0 && timeout_at_ms > 0 && jobq__steps_now(call->job) >= timeout_at_ms)
         return time_out(call);
-    jobq__steps_suspend(call->job, rc < 0 ? jobq__steps_now(call->job) + STORE_RETRY_MS : due_at_ms,
-                        step_out);
+    jobq__steps_suspend(call->job, timeout_at_ms, step_out);
     return 0;
 }
 
 /* Starts the call, or restarts it after the parent was retried. The record and marker are stored
  * before any child is pushed, so that the next run can push the rest after a crash. */
-static int start_generation(open_call *call, jobq_step *step_out)
+static int start_generation(call_context *call, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
     jobq__step_key marker, report;
@@ -354,42 +374,59 @@ static int start_generation(open_call *call, jobq_step *step_out)
     return rc < 0 ? rc : push_and_wait(call, step_out);
 }
 
-/* Continues a suspended call: ends it if the report has arrived, and otherwise waits again. */
-static int resume_call(open_call *call, jobq_step *step_out)
+/* Sets *report_out to the report. If there is none yet, its `p` is NULL and the job awaits it. */
+static int get_or_await_report(call_context *call, jobq_slice report_key, jobq_slice *report_out)
 {
-    jobq__step_record record = call->step->record;
-    jobq__step_key key;
-    jobq__step_write write = {.awaited = call_key(call, JOBQ__KEY_REPORT, &key)};
+    jobq__step_write write = {.awaited = report_key};
     int rc;
 
-    write.awaited_value = jobq__steps_get(call->job, write.awaited);
-    if (!write.awaited_value.p) {
-        /* This write also returns a report that has arrived since the run read its steps. */
-        rc = jobq__steps_write(call->job, call->step, &write);
-        if (rc < 0)
-            return rc;
-    }
-    if (!write.awaited_value.p)
-        return push_and_wait(call, step_out);
+    *report_out = jobq__steps_get(call->job, report_key);
+    if (report_out->p)
+        return 0;
+    /* This write also returns a report that has arrived since the run read its steps. */
+    rc = jobq__steps_write(call->job, call->step, &write);
+    *report_out = write.awaited_value;
+    return rc;
+}
 
-    rc = read_report(call, write.awaited_value);
-    if (rc < 0)
-        return rc;
-    if (!find_child(call, JOBQ_STEP_RUNNING))
-        return finish_call(call, JOBQ__KEY_REPORT);
+static int delete_report_and_restart(call_context *call, jobq_slice report_key, jobq_step *step_out)
+{
+    jobq__step_record record = call->step->record;
+    jobq__step_write write = {.record = &record, .other = deletion_of(report_key)};
+    int rc;
 
-    /* A report with unfinished children means that the flow was withdrawn, and that the parent has
-     * been retried since. Delete that report, and start again. */
     record.state = JOBQ_STEP_RUNNING;
-    write = (jobq__step_write){.record = &record, .other = {.key = write.awaited}};
     rc = encode_children(call, &record);
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
     return rc < 0 ? rc : start_generation(call, step_out);
 }
 
+/* Continues a suspended call: ends it if the report has arrived, and otherwise waits again. */
+static int resume_call(call_context *call, jobq_step *step_out)
+{
+    jobq__step_key key_buffer;
+    const jobq_slice report_key = call_key(call, JOBQ__KEY_REPORT, &key_buffer);
+    jobq_slice report;
+    int rc = get_or_await_report(call, report_key, &report);
+
+    if (rc < 0)
+        return rc;
+    if (!report.p)
+        return push_and_wait(call, step_out);
+
+    rc = read_report(call, report);
+    if (rc < 0)
+        return rc;
+    /* A report lists children as unfinished if they were stopped with their parent, for example by
+     * its cancellation. The parent is running again, so it has been retried since. */
+    if (find_child(call, JOBQ_STEP_RUNNING))
+        return delete_report_and_restart(call, report_key, step_out);
+    return finish_call(call, JOBQ__KEY_REPORT);
+}
+
 /* Resumes a waiting call (SUSPENDED), or starts a new or retried one (RUNNING). A call that has
  * ended needs nothing. *step_out is set only if the job is suspended. */
-static int advance_call(open_call *call, jobq_step *step_out)
+static int advance_call(call_context *call, jobq_step *step_out)
 {
     if (call->step->record.state == JOBQ_STEP_SUSPENDED)
         return resume_call(call, step_out);
@@ -401,8 +438,21 @@ static int advance_call(open_call *call, jobq_step *step_out)
 
 /* ---- undoing --------------------------------------------------------------------------------- */
 
-/* Returns 1 if the flow exists, 0 or an error code. Sets has_active_child. */
-static int inspect_flow(open_call *call, jobq__store *store)
+/* A step can have an "undo", a function that compensates it if the job fails for good or is
+ * cancelled, as in a saga. A call is undone in two stages:
+ *
+ * 1. jobq__call_stop cancels the active children, and has the dead ones run their own undos.
+ * 2. start_undo starts the undo that the parent gave to the call, for the children that
+ *    succeeded. */
+
+/* The result of stage 1. */
+typedef struct {
+    bool has_active_child;      /* the parent must wait */
+    const char *failed_undo_id; /* a child whose undo has failed, or NULL */
+} stop_status;
+
+/* Returns 1 if the flow exists, 0 or an error code. */
+static int inspect_flow(const call_context *call, jobq__store *store, bool *has_active_child_out)
 {
     jobq__flow_summary summary;
     jobq__txn txn;
@@ -410,46 +460,47 @@ static int inspect_flow(open_call *call, jobq__store *store)
 
     jobq__txn_init(&txn, store, call->job->queue);
     rc = jobq__flow_summary_get(&txn, call->children.flow, &summary) ? 1 : txn.error;
-    call->has_active_child = rc > 0 && jobq__flow_has_active_members(&summary);
+    *has_active_child_out = rc > 0 && jobq__flow_has_active_members(&summary);
     jobq__txn_free(&txn);
     return rc;
 }
 
-/* Makes a dead child run its undos. Sets has_active_child if the parent must wait for this child.
- * If the child's undo has already failed, it sets failed_undo_id instead, unless the parent was
- * retried after that failure. Returns a negative value on error. */
-static int undo_child(open_call *call, jobq__store *store, const jobq_record *child, const char *id)
+/* Makes a dead child run its undos, and updates `status`. If the child's undo has already failed,
+ * it gets another try only if an operator has retried the parent since. Returns a negative value on
+ * error. */
+static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_record *child,
+                      const char *id, stop_status *status)
 {
-    /* After a manual retry, the retry fence is above 0 and deadline_base_ms is the retry's time. */
-    const bool was_retried =
-        jobq__job_retry_fence(call->job) > 0 && child->died_at_ms <= call->job->deadline_base_ms;
+    const bool parent_was_retried = jobq__job_retry_fence(parent) > 0;
+    const int64_t retried_at_ms = parent->deadline_base_ms; /* a manual retry resets this time */
+    const bool gets_another_try = parent_was_retried && child->died_at_ms <= retried_at_ms;
     int rc;
 
     if (child->state != JOBQ_DEAD) {
-        call->has_active_child |= child->state != JOBQ_DONE;
+        status->has_active_child |= child->state != JOBQ_DONE;
         return 0;
     }
-    if (child->reason == JOBQ__REASON_UNDO_FAILED && !was_retried) {
-        call->failed_undo_id = id;
+    if (child->reason == JOBQ__REASON_UNDO_FAILED && !gets_another_try) {
+        status->failed_undo_id = id;
         return 0;
     }
     rc = jobq__undo_dead_child(store, child);
-    call->has_active_child |= rc > 0;
+    status->has_active_child |= rc > 0;
     return rc;
 }
 
 /* Cancels the children that are waiting or running. Once there are none, it undoes the dead ones.
- * Sets has_active_child if the parent must wait. Returns a negative value on error. */
-static int stop_children(open_call *call, jobq__store *store)
+ * Returns a negative value on error. */
+static int cancel_or_undo_children(call_context *call, jobq__store *store, stop_status *status)
 {
-    int rc = inspect_flow(call, store);
+    int rc = inspect_flow(call, store, &status->has_active_child);
 
-    if (call->has_active_child) {
-        rc = withdraw(call, store);
+    if (status->has_active_child) {
+        rc = cancel_children(call, store);
         if (rc == 0)
-            rc = inspect_flow(call, store);
+            rc = inspect_flow(call, store, &status->has_active_child);
     }
-    if (call->has_active_child)
+    if (status->has_active_child)
         return rc;
     for (size_t i = 0; rc >= 0 && i < call->children.count; i++) {
         const jobq_step *child = &call->children.outcomes[i];
@@ -460,16 +511,28 @@ static int stop_children(open_call *call, jobq__store *store)
         rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(child->child_id),
                               &found);
         if (rc == 0 && found.first)
-            rc = undo_child(call, store, found.first, child->child_id);
+            rc = undo_child(call->job, store, found.first, child->child_id, status);
         rc = rc == JOBQ_ENOTFOUND ? 0 : rc;
         jobq__batch_free(&found);
     }
     return rc;
 }
 
-/* Suspends the job for `wait_ms`, or until the report arrives. A report that exists already would
- * wake the job at once, so it is then not awaited. */
-static int await_children(const open_call *call, int64_t wait_ms)
+static int stop_children(call_context *call, stop_status *status)
+{
+    jobq__job_store_access access = {0};
+    int rc = jobq__job_acquire_store(call->job, &access);
+
+    if (rc < 0)
+        return rc;
+    rc = cancel_or_undo_children(call, access.store, status);
+    return jobq__job_release_store(call->job, &access, /* for_done */ false, rc);
+}
+
+/* Suspends the job for `wait_ms`, or until the report arrives. If the report exists already,
+ * awaiting it would wake the job at once, and so would awaiting nothing. The job then awaits a key
+ * that is never written. */
+static int await_children(const call_context *call, int64_t wait_ms)
 {
     jobq__step_key key;
     jobq__step_write write = {.awaited = call_key(call, JOBQ__KEY_REPORT, &key)};
@@ -488,10 +551,13 @@ int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait
                     const char **failed_id_out)
 {
     jobq__begun_step step = {.name = stored->name, .record = stored->record};
-    open_call call = {.job = job, .step = &step};
+    call_context call = {.job = job, .step = &step};
     jobq__decoder in = jobq__decoder_of(stored->record.children);
+    stop_status status = {0};
     int rc;
 
+    /* No handler has passed a list of children here, so take what load_children expects from the
+     * record itself. */
     call.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
     call.keys_hash = jobq__decode_int(&in);
     call.children.outcomes =
@@ -502,21 +568,29 @@ int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait
     rc = load_children(&call);
     if (rc < 0)
         return rc;
-    rc = with_store(&call, stop_children);
+    rc = stop_children(&call, &status);
     if (rc < 0)
         return rc;
     jobq__error_clear();
-    *failed_id_out = call.has_active_child ? NULL : call.failed_undo_id;
-    return call.has_active_child ? await_children(&call, wait_ms) : 0;
+    *failed_id_out = status.has_active_child ? NULL : status.failed_undo_id;
+    return status.has_active_child ? await_children(&call, wait_ms) : 0;
+}
+
+/* Returns 1, 0 or an error code. */
+static int check_flow_exists(call_context *call, jobq__store *store)
+{
+    bool unused;
+
+    return inspect_flow(call, store, &unused);
 }
 
 /* Refreshes the outcomes, because children may have succeeded since the record was stored. They
  * come from the flow, or from its report if the flow has been deleted. */
-static int read_last_outcomes(open_call *call)
+static int read_last_outcomes(call_context *call)
 {
     jobq__step_key key;
     const jobq_slice report = jobq__steps_get(call->job, call_key(call, JOBQ__KEY_REPORT, &key));
-    const int flow_exists = with_store(call, inspect_flow);
+    const int flow_exists = with_store(call, check_flow_exists);
 
     if (flow_exists < 0)
         return flow_exists;
@@ -539,9 +613,10 @@ static int has_committed(jobq__store *store, const char *id)
     return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : undos.commit_position >= 0;
 }
 
-/* Marks failed children as done if their effects remain, so that the call's undo covers them. That
- * is so if only a child's result was lost, or if it failed after a commit(). */
-static int add_successes_without_result(open_call *call, jobq__store *store)
+/* Marks failed children as done if their effects remain, so that the call's undo covers them.
+ * Either such a child succeeded but its result was not recorded ("result_lost"), or it failed after
+ * a commit() and so did not undo its earlier steps. */
+static int mark_children_with_effects_done(call_context *call, jobq__store *store)
 {
     for (size_t i = 0; i < call->children.count; i++) {
         jobq_step *child = &call->children.outcomes[i];
@@ -559,9 +634,10 @@ static int add_successes_without_result(open_call *call, jobq__store *store)
     return 0;
 }
 
-/* Starts the call's own undo. That is skipped if no child job has succeeded, because the others
- * have undone their own steps. */
-static int start_undo(open_call *call, const jobq_conf *options, jobq_step *step_out)
+/* Starts the call's own undo. The state JOBQ_STEP_UNDO in *step_out tells the caller to run the
+ * undo's function. If no child has succeeded, there is nothing to compensate, and the undo is
+ * recorded as done instead. */
+static int start_undo(call_context *call, const jobq_conf *options, jobq_step *step_out)
 {
     const jobq__step_record *record = &call->step->record;
     int rc = 0;
@@ -569,7 +645,7 @@ static int start_undo(open_call *call, const jobq_conf *options, jobq_step *step
     if (record->flow_id && record->state != JOBQ_STEP_DONE) {
         rc = read_last_outcomes(call);
         if (rc == 0)
-            rc = with_store(call, add_successes_without_result);
+            rc = with_store(call, mark_children_with_effects_done);
     }
     rc = rc < 0 ? rc : jobq__undo_start(call->job, call->step, options, step_out);
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(call, JOBQ_STEP_DONE))
@@ -579,10 +655,13 @@ static int start_undo(open_call *call, const jobq_conf *options, jobq_step *step
 
 /* ---- the step -------------------------------------------------------------------------------- */
 
+/* Runs each time the handler reaches the call. On entry, step_out->state is JOBQ_STEP_UNDO if the
+ * call is to be undone. On return, *step_out says whether the call is suspended, has ended, or
+ * needs its undo to be run. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out)
 {
-    open_call call = {
+    call_context call = {
         .job = job, .step = begun, .children = {.parent = job, .outcomes = children_out}};
     const jobq_step *failed;
     int rc;

@@ -4,9 +4,13 @@
  * its finished jobs (records their outcomes) and reserves new ones. Here it takes one round trip: a
  * compound statement (fast_exchange in sql/queries/exchange.sql) does everything and commits.
  *
- * The statement declines other cases without changing anything, and exchange.c then uses separate
- * statements. An error leaves the transaction open for the caller to roll back. A job "uses the
- * journal" if a limit or flow must be told of its outcome (journal.c).
+ * The statement has one of three results:
+ * - SQL_FAST_PATH_OK: it has committed.
+ * - SQL_FAST_PATH_DECLINED: it has met a case that it does not handle, such as an expired lease.
+ * - SQL_FAST_PATH_MISMATCH: a job could not be settled, for example because the worker has lost it.
+ *
+ * In the last two cases nothing has changed, and exchange.c uses separate statements (the slow
+ * path). An error leaves the transaction open for the caller to roll back.
  */
 #include "driver/mysql/exchange.h"
 
@@ -15,24 +19,30 @@ enum { MAX_QUEUES = 8, MAX_RESULT_BYTES = 1024 };
  * jobs, the slow path's round trips cost less. */
 enum { MAX_SEPARATE_SETTLEMENTS = 16 };
 
+/* Whether settling the job also writes an event to the journal table, for example to give the job's
+ * result to its batch, or to free its place in a concurrency limit. */
+static bool needs_journal_entry(const jobq_settlement *settlement)
+{
+    return jobq__sql_token_uses_journal(settlement->token);
+}
+
 /* The statement can record a start and delete a completed job. It cannot retain the job (keep_ms)
  * or push the job for a `failed` callback (failure_hook). */
 static bool is_supported(const jobq_settlement *settlement)
 {
     const bool deletes_job = settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0;
-    const bool has_large_result = jobq__sql_token_uses_journal(settlement->token) &&
-                                  settlement->stored_result.n > MAX_RESULT_BYTES;
+    const bool has_large_result =
+        needs_journal_entry(settlement) && settlement->stored_result.n > MAX_RESULT_BYTES;
 
     return (settlement->op == JOBQ_OP_STARTED || deletes_job) && !settlement->failure_hook &&
            !has_large_result;
 }
 
-/* True if all jobs have completed and none uses the journal. */
+/* True if all jobs have completed and none needs a journal entry. */
 static bool can_settle_with_one_delete(const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count; i++)
-        if (exchange->settle[i].op != JOBQ_OP_DONE ||
-            jobq__sql_token_uses_journal(exchange->settle[i].token))
+        if (exchange->settle[i].op != JOBQ_OP_DONE || needs_journal_entry(&exchange->settle[i]))
             return false;
     return true;
 }
@@ -56,42 +66,59 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
     return true;
 }
 
+/* The settlements as one array per field, which is how the statement takes them. */
+typedef struct {
+    int64_t seqs[FAST_PATH_MAX_JOBS];   /* the jobs' primary keys */
+    int64_t nonces[FAST_PATH_MAX_JOBS]; /* random numbers that identify their reservations */
+    int64_t ops[FAST_PATH_MAX_JOBS];    /* JOBQ_OP_STARTED or JOBQ_OP_DONE */
+    jobq_slice results[FAST_PATH_MAX_JOBS];
+} settlement_lists;
+
+static void fill_settlement_lists(const jobq_exchange *exchange, settlement_lists *lists)
+{
+    for (size_t i = 0; i < exchange->settle_count; i++) {
+        const jobq_settlement *settlement = &exchange->settle[i];
+
+        lists->seqs[i] = jobq__sql_token_seq(settlement->token);
+        lists->nonces[i] = jobq__sql_token_nonce(settlement->token);
+        lists->ops[i] = settlement->op;
+        if (needs_journal_entry(settlement))
+            lists->results[i] = settlement->stored_result;
+    }
+}
+
 /* Executes the statement. Returns 1 with its first result set, 0 if there is none, or an error.
  * `queue_list` names the queues whose status the caller wants, as JSON. */
 static int send_statement(mysql_store *store, const reservation *reserved, size_t max_jobs,
-                          jobq_slice queue_list, jobq__sql_rows **rows_out)
+                          const settlement_lists *lists, jobq_slice queue_list,
+                          jobq__sql_rows **rows_out)
 {
+    /* The statement returns each job with the index of its queue, which it takes from this list. */
     static const int64_t queue_indexes[MAX_QUEUES] = {0, 1, 2, 3, 4, 5, 6, 7};
     const jobq_exchange *exchange = reserved->exchange;
     const size_t queue_count = max_jobs ? exchange->queue_count : 0;
-    int64_t seqs[FAST_PATH_MAX_JOBS] = {0}, nonces[FAST_PATH_MAX_JOBS] = {0};
-    int64_t ops[FAST_PATH_MAX_JOBS] = {0};
-    jobq_slice results[FAST_PATH_MAX_JOBS] = {{0}};
+    const size_t settle_count = exchange->settle_count;
+    const int64_t max_bytes = exchange->want_bytes ? (int64_t)exchange->want_bytes : INT64_MAX;
+    const bool uses_one_delete = settle_count > 0 && can_settle_with_one_delete(exchange);
     const mysql_call call = {
         .sql = SQL_FAST_EXCHANGE,
-        .args = ARGS(int_arg(store->server_start_ms), bytes_arg(exchange->worker),
-                     bytes_list_arg(exchange->queues, queue_count),
-                     int_list_arg(queue_indexes, queue_count), int_arg((int64_t)max_jobs),
-                     int_arg(exchange->want_bytes ? (int64_t)exchange->want_bytes : INT64_MAX),
-                     int_arg(reserved->nonce_base), bytes_arg(jobq__running_bytes(exchange)),
-                     bytes_arg(queue_list), int_list_arg(seqs, exchange->settle_count),
-                     int_list_arg(nonces, exchange->settle_count),
-                     int_arg((int64_t)exchange->settle_count),
-                     int_arg(exchange->settle_count > 0 && can_settle_with_one_delete(exchange)),
-                     int_list_arg(ops, exchange->settle_count),
-                     bytes_list_arg(results, exchange->settle_count)),
+        .args = ARGS(
+            int_arg(store->server_start_ms), bytes_arg(exchange->worker),
+            /* What to reserve: */
+            bytes_list_arg(exchange->queues, queue_count), int_list_arg(queue_indexes, queue_count),
+            int_arg((int64_t)max_jobs), int_arg(max_bytes), int_arg(reserved->nonce_base),
+            /* The list of running jobs to store, and the status to return: */
+            bytes_arg(jobq__running_bytes(exchange)), bytes_arg(queue_list),
+            /* What to settle: */
+            int_list_arg(lists->seqs, settle_count), int_list_arg(lists->nonces, settle_count),
+            int_arg((int64_t)settle_count), int_arg(uses_one_delete),
+            int_list_arg(lists->ops, settle_count), bytes_list_arg(lists->results, settle_count)),
         .repeat = queue_count};
 
-    for (size_t i = 0; i < exchange->settle_count; i++) {
-        /* The job's primary key (seq) and a random number (nonce) identify a reservation. */
-        seqs[i] = jobq__sql_token_seq(exchange->settle[i].token);
-        nonces[i] = jobq__sql_token_nonce(exchange->settle[i].token);
-        ops[i] = exchange->settle[i].op;
-        if (jobq__sql_token_uses_journal(exchange->settle[i].token))
-            results[i] = exchange->settle[i].stored_result;
-    }
-    store->in_transaction = true;                 /* assumed until the reply arrives */
-    store->in_doubt = exchange->settle_count > 0; /* a lost reply may hide a commit */
+    /* Tell the error handling what a failure from here on means: a transaction may be open, and if
+     * the connection breaks, the settlements may have been committed. */
+    store->in_transaction = true;
+    store->in_doubt = settle_count > 0;
     return jobq__mysql_first_result(store, &call, rows_out);
 }
 
@@ -120,32 +147,52 @@ static int read_jobs(jobq__sql_rows *rows, reservation *reserved)
     return rc;
 }
 
-/* Sends the statement and reads all its results. Returns SQL_FAST_PATH_* or an error. */
-static int run_statement(mysql_store *store, reservation *reserved, size_t max_jobs)
+/* Reads the last result set, which has the statement's result and the store's status, and then the
+ * reply to COMMIT. Returns SQL_FAST_PATH_* or an error. */
+static int read_final_result(mysql_store *store, jobq__sql_rows *rows, const reservation *reserved,
+                             size_t max_jobs)
 {
-    enum { RESULT, STATUS };
-    jobq__sql_rows *rows = NULL;
-    jobq_slice queue_list;
-    int rc = jobq__mysql_status_queue_list(store, reserved->exchange, &queue_list), result;
+    enum { RESULT_COLUMN, FIRST_STATUS_COLUMN };
+    int result, rc;
 
-    if (rc < 0)
-        return rc;
-    rc = send_statement(store, reserved, max_jobs, queue_list, &rows);
-    /* Result sets of jobs come first. The last one has fewer columns and holds the status. */
-    while (rc > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {
-        rc = read_jobs(rows, reserved);
-        rc = rc ? rc : jobq__mysql_next_result(store, rows);
-    }
-    if (rc <= 0 || !rows->next(rows))
-        return rc < 0 ? rc : jobq__mysql_missing_result_error();
-    result = (int)rows->integer(rows, RESULT);
-    jobq__mysql_read_status_rows(rows, STATUS, reserved->exchange, /* ready_checked */ max_jobs > 0,
-                                 reserved->status);
+    if (!rows->next(rows))
+        return jobq__mysql_missing_result_error();
+    result = (int)rows->integer(rows, RESULT_COLUMN);
+    jobq__mysql_read_status_rows(rows, FIRST_STATUS_COLUMN, reserved->exchange,
+                                 /* ready_checked */ max_jobs > 0, reserved->status);
+
     rc = jobq__mysql_next_result(store, rows);
     if (rc >= 0)
         return result;
-    /* The last result is that of COMMIT. If it is lost, the commit may or may not have happened. */
+    /* After a transient error such as a deadlock, the exchange can be repeated. After any other,
+     * the commit may or may not have happened. */
     return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
+}
+
+/* Sends the statement and reads all its results. Returns SQL_FAST_PATH_* or an error. */
+static int run_statement(mysql_store *store, reservation *reserved, size_t max_jobs)
+{
+    settlement_lists lists = {0};
+    jobq__sql_rows *rows = NULL;
+    jobq_slice queue_list;
+    int has_rows; /* 1, 0 or an error */
+    int rc = jobq__mysql_status_queue_list(store, reserved->exchange, &queue_list);
+
+    if (rc < 0)
+        return rc;
+    fill_settlement_lists(reserved->exchange, &lists);
+    has_rows = send_statement(store, reserved, max_jobs, &lists, queue_list, &rows);
+
+    /* Result sets of jobs come first. They have more columns than the final one. */
+    while (has_rows > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {
+        rc = read_jobs(rows, reserved);
+        if (rc < 0)
+            return rc;
+        has_rows = jobq__mysql_next_result(store, rows);
+    }
+    if (has_rows <= 0)
+        return has_rows < 0 ? has_rows : jobq__mysql_missing_result_error();
+    return read_final_result(store, rows, reserved, max_jobs);
 }
 
 /* Returns SQL_FAST_PATH_OK after a commit, another SQL_FAST_PATH_* value if nothing has changed, or

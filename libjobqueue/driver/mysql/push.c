@@ -6,10 +6,11 @@
  * error of the call, and only gets the reason in its `result`.
  *
  * A queue can have a capacity, a maximum number of jobs. During a push, a quota tracks how many
- * more fit. Each connection caches which queues have a capacity, and the INSERT validates that
- * cache: if it is stale, the INSERT fails and the push is retried after reloading it. A single
- * plain job (is_plain) skips this check if the cache was validated within VALIDATE_EVERY_US, so it
- * can miss a capacity that was set within that time.
+ * more fit. Each connection caches which queues have a capacity. To save a round trip, the INSERT
+ * itself validates that cache: if it is stale, the INSERT fails, and the push is retried after
+ * reloading it.
+ *
+ * The entry point is jobq__mysql_push, at the end. store_batch chooses how each job is stored.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -52,6 +53,11 @@ static bool is_replacing(const jobq_push *item)
     return item->on_duplicate == JOBQ_DUPLICATE_REPLACE && item->unique.p;
 }
 
+/* Whether the item needs checks of its own, and so cannot be part of a multi-row INSERT.
+ *
+ * kv_commit.c sets check_keys_first because it must not block. An INSERT would wait if an
+ * application's transaction has locked the job that owns the unique key, whereas a lookup does
+ * not. */
 static bool needs_single_push(const mysql_push_batch *batch, size_t index)
 {
     const jobq_push *item = &batch->items[index];
@@ -114,7 +120,9 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error)
     return error;
 }
 
-/* A plain job is ready at once, and uses no feature that has a column of its own. */
+/* A plain job can use a shorter INSERT. It is ready at once, has no group for limits, need not
+ * report its end to a batch or chain (journaled), and has neither of the options `track` and
+ * `idempotent_for` (dedup_ms). */
 static bool is_plain(const jobq_push *item)
 {
     const bool is_scheduled = item->at_ms > 0 || item->delay_ms > 0;
@@ -130,9 +138,10 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
-/* Reports the new jobs that now wait for a limit, which are those that have a group and are due.
- * The limits learn of them from the journal, the table of job events (journal.c). Jobs with an
- * absolute due time need a query, because only the server knows whether that time has passed. */
+/* A job with a group, such as a customer's name, is blocked from when it is due until the group's
+ * limits let it run. This announces such jobs in the journal, the table of events that the code for
+ * limits reads. Jobs with an absolute due time need a query, because only the server knows whether
+ * that time has passed. */
 static int report_blocked_jobs(mysql_store *store, const jobq_push *items, size_t count)
 {
     jobq_slice timed_ids[MYSQL_MAX_BATCH];
@@ -151,6 +160,8 @@ static int report_blocked_jobs(mysql_store *store, const jobq_push *items, size_
 static int insert(mysql_store *store, jobq_push *items, size_t count)
 {
     const int64_t now_us = jobq__clock_mono_us();
+    /* For speed, a single plain job does not validate the capacity cache if another INSERT has just
+     * done so. It can therefore miss a capacity that was set within VALIDATE_EVERY_US. */
     const bool validate =
         count > 1 || now_us - store->capacity_cache.validated_us > VALIDATE_EVERY_US;
     mysql_arg single_row[MYSQL_JOB_ARG_COUNT];
@@ -183,8 +194,9 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
 
 /* ---- conflicts ------------------------------------------------------------------------------- */
 
-/* Deletes a finished job whose retention has ended, by primary key. With uses_journal, the deletion
- * is reported in the journal, for which a transaction is started and committed if none is open. */
+/* Deletes a finished job whose retention has ended, by its primary key `seq`. With uses_journal,
+ * the job's batch or chain must learn of the deletion. The journal event and the DELETE then need a
+ * transaction, which is started and committed here if none is open. */
 static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
 {
     const bool own_transaction = uses_journal && !store->in_transaction;
@@ -200,7 +212,7 @@ static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal
  * been freed by deleting a job whose retention has ended. */
 int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
 {
-    enum { EXPIRED_SEQ, USES_JOURNAL };
+    enum { EXPIRED_SEQ, USES_JOURNAL }; /* the columns; the first is 0 unless the job has expired */
     jobq__sql_rows *row;
     const int rc = jobq__mysql_select_row(store, SQL_ID_LOOKUP, ARGS(bytes_arg(item->id)), &row);
 
@@ -214,7 +226,7 @@ int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
 }
 
 /* If another job has the item's id or unique key, sets the item's result and returns 1. */
-static int find_conflict(mysql_store *store, jobq_push *item)
+static int reject_if_duplicate(mysql_store *store, jobq_push *item)
 {
     jobq__sql_rows *row;
     int rc = jobq__mysql_reject_or_free_id(store, item);
@@ -239,7 +251,7 @@ static int push_one(mysql_store *store, jobq_push *item)
 
         if (rc != JOBQ_EEXISTS)
             return rc;
-        rc = find_conflict(store, item);
+        rc = reject_if_duplicate(store, item);
         if (rc != 0)
             return rc < 0 ? rc : 0;
     }
@@ -264,23 +276,31 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
     return rc;
 }
 
+/* Rejects the item if its id is in use, and otherwise tries to replace the owner of its unique key.
+ * Returns 1 if the item now has its result, 0 if no job owns the key, or an error. */
+static int reject_or_replace(mysql_store *store, jobq_push *item, bool id_may_exist, bool has_room)
+{
+    const int rejected = id_may_exist ? jobq__mysql_reject_or_free_id(store, item) : 0;
+
+    return rejected != 0 ? rejected : jobq__mysql_replace(store, item, has_room);
+}
+
 /* Replaces the job that owns the item's unique key, or inserts the item if the key is free. It
  * retries because the owner can change between the lookup and the INSERT. */
-static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity)
+static int push_replacing(mysql_store *store, jobq_push *item, bool has_room)
 {
     int rc = JOBQ_EEXISTS;
 
     for (int attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS && rc == JOBQ_EEXISTS; attempt++) {
+        /* An id that was generated for this push is looked up only after an INSERT has failed. */
         const bool id_may_exist = attempt > 0 || !item->fresh_id;
-        int has_result = id_may_exist ? jobq__mysql_reject_or_free_id(store, item) : 0;
+        const int handled = reject_or_replace(store, item, id_may_exist, has_room);
 
-        if (has_result == 0)
-            has_result = jobq__mysql_replace(store, item, has_capacity);
-        if (has_result != 0)
-            return has_result < 0 ? has_result : 0;
+        if (handled != 0)
+            return handled < 0 ? handled : 0;
 
         /* The key is free, so this is an ordinary push. */
-        if (!has_capacity) {
+        if (!has_room) {
             item->result = JOBQ_EFULL;
             return 0;
         }
@@ -289,22 +309,25 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
     return rc;
 }
 
-/* Stores one item. If there are several reasons to reject it, its result is the first of these: its
- * id exists, its unique key is in use, the queue is full. Unless an error is returned, item->result
- * is set. */
+/* Stores one item and sets its result, or returns a negative error code. If there are several
+ * reasons to reject the item, its result is the first of these: its id exists, its unique key is in
+ * use, the queue is full. */
 static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const mysql_quota *quota = find_quota(batch, item->queue);
-    const bool has_capacity = !quota || quota->remaining > 0 || item->ignore_capacity;
-    int rc;
+    const bool has_room = !quota || quota->remaining > 0 || item->ignore_capacity;
+    int rejected;
 
     if (is_replacing(item))
-        return push_replacing(store, item, has_capacity);
-    if (has_capacity && !batch->check_keys_first)
+        return push_replacing(store, item, has_room);
+    if (has_room && !batch->check_keys_first)
         return push_one(store, item);
-    item->result = JOBQ_EFULL; /* unless a conflict or the INSERT overwrites it */
-    rc = find_conflict(store, item);
-    return rc == 0 && has_capacity ? push_one(store, item) : rc;
+
+    item->result = JOBQ_EFULL; /* remains if the item is neither a duplicate nor inserted */
+    rejected = reject_if_duplicate(store, item);
+    if (rejected != 0)
+        return rejected;
+    return has_room ? push_one(store, item) : 0;
 }
 
 /* ---- the batch ------------------------------------------------------------------------------- */
@@ -366,6 +389,8 @@ static int store_batch(mysql_store *store, const mysql_push_batch *batch)
         for (size_t i = 0; i < count; i++)
             count_against_quota(batch, &items[i]);
     }
+    /* Record how much each queue with a capacity has grown. Later pushes estimate the queue's size
+     * from these "deltas" instead of counting its jobs (capacity.c). */
     for (size_t i = 0; i < batch->quota_count && rc >= 0; i++)
         rc = jobq__mysql_add_size_delta(store, &batch->quotas[i]);
     return rc < 0 ? rc : 0;
@@ -416,8 +441,8 @@ int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t 
     return rc;
 }
 
-/* Cleans up after a push operation that returned `rc`: refreshes the size estimates that need it
- * (capacity.c), and frees the quotas. */
+/* Cleans up after a push operation that returned `rc`: compacts the size deltas of the queues that
+ * need it, and frees the quotas. */
 void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc)
 {
     for (size_t i = 0; i < batch->quota_count && rc == 0; i++)

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the state of a queue's coordinator. The coordinator is the code that applies concurrency
- * and rate limits, fires schedules and advances flows (chains, batches and graphs of jobs). One run
- * of it makes these calls, each to a stored function in sql/functions/kv.sql or lanes.sql:
- * 1. kv_read takes the queue's claim, a lock that expires. It reads keys and ranges of keys from
- *    the coordinator's key-value table, and new job events (entries) from the journal table.
- *    Entries that report jobs which have begun to wait for a limit (arrivals) form a separate list.
- * 2. peek, if needed, reads the first jobs of some lanes. A lane is a line of jobs that wait for
- *    the same limits.
- * 3. kv_commit writes keys, deletes the processed entries, pushes jobs, moves jobs between lanes,
- *    admits (makes ready) those that may now run, and releases the claim.
+ * Encodes the arguments and decodes the results of three stored functions (sql/functions/kv.sql and
+ * lanes.sql). They serve a queue's coordinator, the code that applies concurrency and rate limits,
+ * fires schedules, and advances chains and batches.
  *
- * A list of structs is sent as one array per field.
+ * For example, a job of customer 42 ends, and a limit now lets that customer's next job run:
+ *
+ * 1. kv_read takes the queue's "claim", a lock that expires. It returns the coordinator's state
+ *    from a key-value table, and the event "job ended" from the journal table.
+ * 2. peek reads the first waiting jobs, if the coordinator has to choose between them.
+ * 3. kv_commit writes the new state, deletes the event, makes the next job ready, and releases the
+ *    claim.
+ *
+ * Arguments are added in the order of the query's parameters (sql/queries/kv.sql). A list of
+ * structs is sent as one array per field.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"
@@ -25,6 +27,8 @@ static int malformed_result(const char *function)
 
 /* ---- kv_read --------------------------------------------------------------------------------- */
 
+/* A read asks for single keys, ranges of keys, and two lists of journal events: `arrivals` say that
+ * jobs have begun to wait for a limit, and `entries` are all other events. */
 static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
 {
     jobq__pgsql_add_text(args, read->queue);
@@ -50,12 +54,13 @@ static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
     jobq__pgsql_add_int(args, (int64_t)(read->max_bytes < INT32_MAX ? read->max_bytes : INT32_MAX));
 }
 
-/* Returns the index of the key or range that a row belongs to. */
+/* Returns the index in read->keys or read->ranges of the request that a row answers. It is the
+ * first element of the row's integer array, PG_KV_NUMBERS. */
 static size_t index_of(const PGresult *res, int row)
 {
     pgsql_array numbers = jobq__pgsql_array(res, row, PG_KV_NUMBERS);
 
-    return (size_t)(jobq__pgsql_array_int(&numbers) - 1); /* was 1-based */
+    return (size_t)(jobq__pgsql_array_int(&numbers) - 1); /* SQL counts from 1 */
 }
 
 static int read_key(const PGresult *res, int row, jobq_kv_read *read)
@@ -85,7 +90,8 @@ static int read_range_item(const PGresult *res, int row, jobq_kv_read *read)
     if (index >= read->range_count)
         return malformed_result("kv_read");
     range = &read->ranges[index];
-    if (PQgetisnull(res, row, PG_KV_NAME)) { /* stands for a key beyond the range's limits */
+    /* A row without a key says that the range has more keys than were returned. */
+    if (PQgetisnull(res, row, PG_KV_NAME)) {
         range->more = true;
         return 0;
     }
@@ -111,6 +117,7 @@ static int append_entry(const PGresult *res, int row, jobq_batch *out, jobq_jour
     return 0;
 }
 
+/* All answers come in one result set. The column PG_KV_PART says what kind of answer a row is. */
 static int read_row(const PGresult *res, int row, jobq_kv_read *read)
 {
     switch (jobq__pgsql_integer(res, row, PG_KV_PART)) {
@@ -170,6 +177,7 @@ int jobq__pgsql_kv_read(void *store, jobq_kv_read *read)
 
 /* ---- peek ------------------------------------------------------------------------------------ */
 
+/* Reads the first jobs of some lanes. A lane is a line of jobs that wait for the same limits. */
 int jobq__pgsql_peek(void *store, jobq_peek *peek)
 {
     pgsql_params args = {0};
@@ -183,6 +191,7 @@ int jobq__pgsql_peek(void *store, jobq_peek *peek)
     jobq__pgsql_add_array(&args, PG_INT8, peek->range_count);
     for (size_t i = 0; i < peek->range_count; i++)
         jobq__pgsql_append_int(&args, (int64_t)peek->ranges[i].limit);
+    /* below_priority applies only to a request for ready jobs, which has a single range. */
     jobq__pgsql_add_int(&args, peek->ranges[0].below_priority);
     jobq__pgsql_add_bool(&args, peek->with_bodies);
     rc = jobq__pgsql_call(store, SQL_PEEK, &args, PG_SAFE_TO_RETRY, &rows);
@@ -201,8 +210,9 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
         jobq__pgsql_append_slice(args, writes[i].value);
 }
 
-/* An admission makes the first `count` waiting jobs of a group ready and gives them `flags`. If
- * there are too few, the server reports that in a journal entry, to which it copies `mark`. */
+/* An admission makes the first `count` waiting jobs of a group, such as one customer's, ready.
+ * `flags` say how these jobs then count against limits. If the group has too few jobs, the server
+ * writes a journal event, in which it returns the caller's opaque `mark`. */
 static void add_admissions(pgsql_params *args, const jobq_admission *admissions, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -219,9 +229,8 @@ static void add_admissions(pgsql_params *args, const jobq_admission *admissions,
         jobq__pgsql_append_int(args, admissions[i].flags);
 }
 
-/* Adds each job as peek saw it, so that the server can skip one that has changed since, and then
- * the job's new lane, position and flags. */
-static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
+/* Adds each job to move as peek saw it, so that the server can skip one that has changed since. */
+static void add_move_sources(pgsql_params *args, const jobq_move *moves, size_t count)
 {
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
@@ -235,6 +244,11 @@ static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(args, moves[i].job->admission);
+}
+
+/* Adds each job's new lane, its position there, and its new JOBQ_ADMISSION_* flags. */
+static void add_move_targets(pgsql_params *args, const jobq_move *moves, size_t count)
+{
     jobq__pgsql_add_array(args, PG_BYTEA, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_slice(args, moves[i].lane);
@@ -249,13 +263,16 @@ static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
         jobq__pgsql_append_int(args, moves[i].goes_first);
 }
 
-/* Returns the number of jobs that the queue must have room for, or 0 for no check. The count runs
- * up to the last push that respects the capacity, because all earlier pushes take room too. */
+/* Returns the number of jobs that the queue must have room for, or 0 for no check. If only the
+ * second of three pushes respects the queue's capacity, the result is 2: the first push takes room
+ * before it, and the third may exceed the capacity. */
 static int64_t required_room(const jobq_kv_commit *commit)
 {
     int64_t room = 0;
 
-    for (size_t i = 0; commit->must_fit && i < commit->push_count; i++)
+    if (!commit->must_fit)
+        return 0;
+    for (size_t i = 0; i < commit->push_count; i++)
         if (!commit->pushes[i].ignore_capacity)
             room = (int64_t)i + 1;
     return room;
@@ -268,6 +285,7 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     jobq__pgsql_add_int(args, commit->wake_at_ms);
     jobq__pgsql_add_int(args, commit->flags);
     jobq__pgsql_add_writes(args, commit->writes, commit->write_count);
+    /* The journal events to delete, and the messages to append to the journal. */
     jobq__pgsql_add_deleted_entries(args, commit);
     jobq__pgsql_add_array(args, PG_BYTEA, commit->message_count);
     for (size_t i = 0; i < commit->message_count; i++)
@@ -275,11 +293,14 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     add_admissions(args, commit->admissions, commit->admission_count);
     jobq__pgsql_add_int(args, required_room(commit));
     jobq__pgsql_add_push_batch(args, commit->pushes, commit->push_count);
+    /* An optional condition: the commit is rejected if this key no longer has this value. */
     jobq__pgsql_add_bytes(args, commit->expected.key);
     jobq__pgsql_add_bytes(args, commit->expected.value);
     jobq__pgsql_add_bool(args, commit->no_wait);
-    if (commit->move_count > 0)
-        add_moves(args, commit->moves, commit->move_count);
+    if (commit->move_count > 0) {
+        add_move_sources(args, commit->moves, commit->move_count);
+        add_move_targets(args, commit->moves, commit->move_count);
+    }
 }
 
 /* Sets the output fields of `commit`. The results of the pushes come first, and the last row is a
@@ -314,6 +335,7 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     store->found_empty_us = 0;
     store->ready_job_seems_locked = false;
     add_commit_params(&args, commit);
+    /* If the reply is lost, the commit may have happened, so its outcome is reported as unknown. */
     rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,
                           &args, PG_REPORT_UNKNOWN, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_commit_result(rows.res, commit));

@@ -4,7 +4,8 @@
  *
  * 1. jobq__graph_add collects the members. Each names those that it runs `after` by their keys.
  * 2. jobq__graph_link resolves the keys to indexes, and visits the members in topological order
- *    (Kahn's algorithm) to reject cycles and to pass tags on.
+ *    (Kahn's algorithm) to reject cycles. On the way, each member inherits the tags (search
+ *    labels such as "user:42") that all of its dependencies have.
  * 3. jobq__graph_store_member writes a member's "node": its job and its dependents. It also writes
  *    the "outline", the list of members for display (format.h).
  */
@@ -103,9 +104,8 @@ int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, 
 typedef struct {
     const char *key;
     size_t index;
-    /* 1 + the index of the last member that named this key, or 0. It detects a key that is repeated
-     * within one `after` list. */
-    size_t last_dependent;
+    /* The last member that named this key. It detects a repetition within one `after` list. */
+    const jobq__graph_member *last_dependent;
 } key_entry;
 
 static int compare_entries(const void *a, const void *b)
@@ -127,9 +127,9 @@ static int resolve_member(jobq__graph *graph, size_t i, key_entry *entries)
                                        "member \"%s\" runs after \"%s\", but the flow has no "
                                        "member with that key",
                                        member->key, member->after[k]);
-        if (found->last_dependent != i + 1)
+        if (found->last_dependent != member)
             member->dependencies[member->dependency_count++] = found->index;
-        found->last_dependent = i + 1;
+        found->last_dependent = member;
     }
     return 0;
 }
@@ -204,27 +204,33 @@ static size_t stuck_dependency(const jobq__graph_member *member, const size_t *u
     return member->dependencies[k];
 }
 
-/* Returns an error that spells out a cycle. The member `stuck` is in that cycle or waits for it. */
-static int fail_cycle(jobq__graph *graph, const size_t *unmet, size_t stuck)
+/* Returns a member of the cycle that the member `stuck` is in or waits for. A walk of as many steps
+ * as there are members has certainly entered the cycle. */
+static size_t find_cycle_member(const jobq__graph *graph, const size_t *unmet, size_t stuck)
+{
+    for (size_t step = 0; step < graph->count; step++)
+        stuck = stuck_dependency(&graph->members[stuck], unmet);
+    return stuck;
+}
+
+/* Returns an error that spells out the cycle through the member `start`. */
+static int fail_cycle(jobq__graph *graph, const size_t *unmet, size_t start)
 {
     enum { MAX_TEXT = 600 };
     jobq__buf *text = &graph->scratch;
-    size_t i;
+    size_t i = start;
 
-    /* After this many steps, the walk has certainly entered the cycle. */
-    for (size_t step = 0; step < graph->count; step++)
-        stuck = stuck_dependency(&graph->members[stuck], unmet);
     jobq__buf_reset(text);
-    i = stuck;
     do {
         i = stuck_dependency(&graph->members[i], unmet);
         jobq__buf_addf(text, " after \"%s\"", graph->members[i].key);
-    } while (i != stuck && text->n < MAX_TEXT && !text->failed);
+    } while (i != start && text->n < MAX_TEXT && !text->failed);
     return jobq__error_invalid("after", "the flow has a cycle: \"%s\"%s%s",
-                               graph->members[stuck].key, jobq__buf_text(text),
-                               i == stuck ? "" : " ...");
+                               graph->members[start].key, jobq__buf_text(text),
+                               i == start ? "" : " ...");
 }
 
+/* Tags are part of the job's header, so this decodes the job and encodes it again. */
 static int replace_tags(jobq__graph *graph, jobq__graph_member *member, jobq_slice tags)
 {
     jobq__decoder in = jobq__decoder_of(member->push);
@@ -245,23 +251,33 @@ static int replace_tags(jobq__graph *graph, jobq__graph_member *member, jobq_sli
     return rc;
 }
 
-/* A member inherits the tags that all of its dependencies have. */
+/* Returns the tags that all dependencies of the member have. The result points into `buffer`. */
+static jobq_slice common_tags(const jobq__graph *graph, const jobq__graph_member *member,
+                              char buffer[JOBQ__TAG_LIST_SIZE])
+{
+    const jobq_slice first = graph->members[member->dependencies[0]].tags;
+    size_t length = first.n;
+
+    memcpy(buffer, first.p, first.n);
+    for (size_t k = 1; k < member->dependency_count; k++)
+        length = jobq__tags_intersect(buffer, length, graph->members[member->dependencies[k]].tags);
+    return jobq__slice(buffer, length);
+}
+
+/* Adds the common tags of the member's dependencies to its own. */
 static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
 {
-    char shared[JOBQ__TAG_LIST_SIZE], own[JOBQ__TAG_LIST_SIZE];
-    jobq__inherited_tags from = {.own_kind_wins = true}; /* its own user:1 excludes user:2 */
-    jobq_slice tags;
+    char common_buffer[JOBQ__TAG_LIST_SIZE], combined_buffer[JOBQ__TAG_LIST_SIZE];
+    /* A member that has the tag "user:1" does not inherit "user:2", which is of the same kind. */
+    jobq__inherited_tags inherited = {.own_kind_wins = true};
+    jobq_slice combined;
 
     if (member->dependency_count == 0)
         return 0;
-    tags = graph->members[member->dependencies[0]].tags;
-    from.tags = jobq__slice(memcpy(shared, tags.p, tags.n), tags.n);
-    for (size_t k = 1; k < member->dependency_count; k++)
-        from.tags.n =
-            jobq__tags_intersect(shared, from.tags.n, graph->members[member->dependencies[k]].tags);
-    memcpy(own, member->tags.p, member->tags.n);
-    tags = jobq__tags_inherit(own, member->tags.n, from);
-    return tags.n > member->tags.n ? replace_tags(graph, member, tags) : 0;
+    inherited.tags = common_tags(graph, member, common_buffer);
+    memcpy(combined_buffer, member->tags.p, member->tags.n);
+    combined = jobq__tags_inherit(combined_buffer, member->tags.n, inherited);
+    return combined.n > member->tags.n ? replace_tags(graph, member, combined) : 0;
 }
 
 /* Visits each member after its dependencies, and passes their tags on. If a member is never
@@ -291,7 +307,7 @@ static int inherit_tags_and_reject_cycles(jobq__graph *graph)
     }
     for (size_t i = 0; i < graph->count; i++)
         if (unmet[i] > 0)
-            return fail_cycle(graph, unmet, i);
+            return fail_cycle(graph, unmet, find_cycle_member(graph, unmet, i));
     return 0;
 }
 
@@ -306,6 +322,8 @@ int jobq__graph_link(jobq__graph *graph)
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
+/* Writes the page of the outline that begins with the member `first`. Being only for display, it
+ * lists at most JOBQ__OUTLINE_DEPENDENCIES dependencies of each member. */
 static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn, jobq_slice flow)
 {
     const jobq_slice key = jobq__outline_key(txn, flow, (int64_t)first);
@@ -330,6 +348,27 @@ static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn,
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
+/* Encodes the member's dependents into graph->scratch. Each comes with the size of its own node, so
+ * that the transaction that later starts them can limit how much it reads. */
+static jobq_slice encode_dependents(jobq__graph *graph, const jobq__graph_member *member,
+                                    jobq__txn *txn)
+{
+    jobq__buf_reset(&graph->scratch);
+    for (size_t k = 0; k < member->dependent_count; k++) {
+        const size_t index = member->dependents[k];
+        const jobq__graph_member *dependent = &graph->members[index];
+        const size_t node_size =
+            dependent->push.n + dependent->dependent_count * JOBQ__DEPENDENT_SIZE;
+
+        jobq__dependent_encode(&graph->scratch,
+                               (jobq__dependent){(int64_t)index, (int64_t)node_size});
+    }
+    if (graph->scratch.failed)
+        jobq__txn_fail(txn, jobq__error_nomem());
+    return jobq__slice(graph->scratch.p, graph->scratch.n);
+}
+
+/* Returns the size of the member's node. Errors are recorded in `txn`. */
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow)
 {
     const jobq__graph_member *member = &graph->members[i];
@@ -337,23 +376,15 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
 
     if (i % JOBQ__OUTLINE_PAGE == 0)
         store_outline_page(graph, i, txn, flow);
-    jobq__buf_reset(&graph->scratch);
-    for (size_t k = 0; k < member->dependent_count; k++) {
-        const jobq__graph_member *next = &graph->members[member->dependents[k]];
-        const size_t bytes = next->push.n + next->dependent_count * JOBQ__DEPENDENT_SIZE;
 
-        jobq__dependent_encode(&graph->scratch,
-                               (jobq__dependent){(int64_t)member->dependents[k], (int64_t)bytes});
-    }
-
-    if (graph->scratch.failed)
-        jobq__txn_fail(txn, jobq__error_nomem());
-    node.dependents = jobq__slice(graph->scratch.p, graph->scratch.n);
+    node.dependents = encode_dependents(graph, member, txn);
     if (member->dependency_count > 0) /* otherwise the caller pushes the job at once */
         node.push = member->push;
     if (node.dependents.n + node.push.n > 0)
         jobq__node_put(txn, flow, (int64_t)i, node);
-    if (member->dependency_count > 1) /* a count that is not stored means 1 */
+
+    /* Store how many dependencies the member waits for. Readers assume 1 if this is missing. */
+    if (member->dependency_count > 1)
         jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
     return node.dependents.n + node.push.n;
 }

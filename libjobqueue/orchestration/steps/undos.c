@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out which steps of a job remain to be compensated, from its attachments (key-value pairs
- * that are stored with the job), and stores the request to do so.
+ * Works out which steps of a job remain to be compensated, as in a saga.
  *
- * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
- * "pending" from the step's start until the undo has succeeded, the job completes, or the handler
- * "commits", which makes all earlier steps final. Each record has a `position` that gives the order
- * in which the steps started. Undos run from the highest position to the lowest.
+ * For example, a handler runs the steps "reserve" and "charge". Each has an "undo", a function that
+ * reverses the step. If the job then fails for good or is cancelled, an "undo request" is stored.
+ * The job runs again to undo "charge" and then "reserve", and ends as dead.
  *
- * A "fence" is a number that increases with each delivery of the job, and so identifies a run.
+ * An undo is "pending" from its step's start until the undo has succeeded, the job completes, or
+ * the handler calls commit(), which makes all earlier steps final.
+ *
+ * The request and the records of steps, commits and undos are attachments, key-value pairs that are
+ * stored with the job. A record's `position` gives the order in which the steps started. A "fence"
+ * is the number of a run of the job, and increases with each delivery.
  */
 #include "orchestration/steps/undos.h"
 
@@ -34,28 +37,44 @@ static jobq__undo_request decode_request(jobq_slice stored)
     return request;
 }
 
+static void encode_request(jobq__buf *out, const jobq__undo_request *request)
+{
+    jobq__buf_addc(out, (char)request->reason);
+    jobq__encode_bytes(out, request->error);
+    jobq__encode_int(out, request->at_ms);
+    jobq__encode_int(out, request->fence);
+    jobq__record_seal(out, 0);
+}
+
+/* Stores the request, unless the job has one. `call` identifies the job. The caller may use it for
+ * other store calls, so only its `result` is changed. */
 int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
                              const jobq__undo_request *request)
 {
-    jobq_attachments writing = *call;
+    jobq_attachments write_call = *call;
     jobq__buf encoded = {0};
-    jobq_kv write;
+    jobq_kv item;
     int rc;
 
-    jobq__buf_addc(&encoded, (char)request->reason);
-    jobq__encode_bytes(&encoded, request->error);
-    jobq__encode_int(&encoded, request->at_ms);
-    jobq__encode_int(&encoded, request->fence);
-    jobq__record_seal(&encoded, 0);
-    write = (jobq_kv){jobq__slice_text(JOBQ__UNDO_REQUEST_KEY), jobq__slice(encoded.p, encoded.n)};
-    writing.writes = &write;
-    writing.write_count = 1;
-    writing.only_new = true;
-    writing.read = false;
-    rc = encoded.failed ? jobq__error_nomem() : jobq__store_attachments(store, &writing);
-    call->result = writing.result;
+    encode_request(&encoded, request);
+    item = (jobq_kv){jobq__slice_text(JOBQ__UNDO_REQUEST_KEY), jobq__slice(encoded.p, encoded.n)};
+    write_call.writes = &item;
+    write_call.write_count = 1;
+    write_call.only_new = true;
+    write_call.read = false;
+    rc = encoded.failed ? jobq__error_nomem() : jobq__store_attachments(store, &write_call);
+    call->result = write_call.result;
     jobq__buf_free(&encoded);
     return rc;
+}
+
+/* Returns whether the attachment is the record of a commit(). If so, it is decoded into `step`. */
+static bool decode_commit(jobq_kv item, jobq__stored_step *step)
+{
+    return jobq__step_key_parse(item.key, &step->name, &step->occurrence) == JOBQ__KEY_STEP &&
+           strcmp(step->name, JOBQ__COMMIT_NAME) == 0 &&
+           jobq__step_record_decode(item.value, &step->record) &&
+           step->record.kind == JOBQ_STEP_KIND_COMMIT;
 }
 
 /* Returns the position of the last commit, or -1 if there is none. */
@@ -65,10 +84,7 @@ static int64_t find_commit_position(const jobq_kv *items, size_t count)
     jobq__stored_step step;
 
     for (size_t i = 0; i < count; i++)
-        if (jobq__step_key_parse(items[i].key, &step.name, &step.occurrence) == JOBQ__KEY_STEP &&
-            strcmp(step.name, JOBQ__COMMIT_NAME) == 0 &&
-            jobq__step_record_decode(items[i].value, &step.record) &&
-            step.record.kind == JOBQ_STEP_KIND_COMMIT && step.record.position > position)
+        if (decode_commit(items[i], &step) && step.record.position > position)
             position = step.record.position;
     return position;
 }
@@ -80,19 +96,30 @@ bool jobq__undo_is_pending(const jobq__undos *undos, const jobq__step_record *un
            (undo->position > undos->commit_position || undo->started_at_ms > 0);
 }
 
-/* Counts the stored undo `item` in `undos`. */
-static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
+/* An unreadable undo must not be skipped silently. It gets the highest position, so that the job
+ * tries it first and reports the damage. */
+static jobq__stored_step decode_undo(jobq_kv item)
 {
     jobq__stored_step undo;
 
-    /* An unreadable undo gets the highest position. It is then next, and the job reports it. */
     if (!jobq__stored_step_read(item, JOBQ__KEY_UNDO, &undo))
         undo.record = (jobq__step_record){.position = INT64_MAX};
-    undos->has_unfinished |= undo.record.started_at_ms > 0 && undo.record.state != JOBQ_STEP_DONE;
-    /* Undoing one step whose failure the handler caught is not part of undoing the whole job. */
+    return undo;
+}
+
+static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
+{
+    const jobq__stored_step undo = decode_undo(item);
+    const bool has_started = undo.record.started_at_ms > 0;
+    const bool has_succeeded = undo.record.state == JOBQ_STEP_DONE;
+
+    undos->has_unfinished |= has_started && !has_succeeded;
+    /* `has_begun` and `done` are the progress of undoing the whole job. If the handler catches a
+     * step's failure, only that step is undone and the job continues, so such an undo is left
+     * out. */
     if (!undo.record.is_for_caught_failure) {
-        undos->has_begun |= undo.record.started_at_ms > 0;
-        undos->done += undo.record.state == JOBQ_STEP_DONE;
+        undos->has_begun |= has_started;
+        undos->done += has_succeeded;
     }
     if (undo.record.done_in_fence > undos->last_fence)
         undos->last_fence = undo.record.done_in_fence;
@@ -100,10 +127,11 @@ static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
     if (!jobq__undo_is_pending(undos, &undo.record))
         return;
     if (undos->pending == 0 || undo.record.position > undos->next.record.position)
-        undos->next = undo;
+        undos->next = undo; /* the latest step is undone first */
     undos->pending++;
 }
 
+/* Summarizes the undos among a job's attachments. */
 jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
 {
     jobq__undos undos = {
@@ -114,7 +142,8 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
         int64_t number;
         const char key_type = jobq__step_key_parse(items[i].key, &name, &number);
 
-        /* A GENERATION key is what remains of an undo after the job has started afresh. */
+        /* When an undone job is retried, each finished undo is replaced with a GENERATION key.
+         * Either key therefore shows that the job has used undos. */
         undos.has_records |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
         if (key_type == JOBQ__KEY_UNDO) {
             add_undo_to_summary(&undos, items[i]);
@@ -138,8 +167,12 @@ int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *bat
     return rc;
 }
 
-/* After its last undo, the job still has to end as dead. Only a manual retry since then lets it
- * start afresh. `retry_fence` is the fence of the last run before such a retry, or 0. */
+/* Whether the job must run its remaining undos and end as dead, instead of starting afresh.
+ *
+ * Suppose that the last undo succeeded in run 5 (last_fence), and run 6 begins. If the worker
+ * crashed in between, the job still has to end as dead. If the job did end and an operator retried
+ * it, it starts afresh. `retry_fence` tells these apart: it is the last run before a manual retry,
+ * here 5, or 0 if there was no retry. */
 bool jobq__undos_are_in_progress(const jobq__undos *undos, int64_t retry_fence)
 {
     return undos->is_requested && (undos->pending > 0 || undos->last_fence > retry_fence);
@@ -155,6 +188,8 @@ int jobq__job_is_being_undone(jobq__store *store, const jobq_record *job)
     return rc < 0 ? rc : undos.is_requested && undos.pending > 0;
 }
 
+/* Writes the error for a handler that returned before it reached a step with a pending undo. An
+ * undo's function is an argument of its step, so it can run only if the handler gets there. */
 void jobq__undos_explain_return(const jobq__undos *undos, char *out, size_t size)
 {
     if (undos->is_requested)

@@ -8,7 +8,9 @@
  *   therefore deferred until the bytes that were then in the children's pipes (their "backlog") are
  *   forwarded.
  * - Text without a final newline (a "partial line") gets one when the job that printed it has
- *   ended. The master learns that from the child's slot, its area of shared memory.
+ *   ended. The master learns which job is running from the child's slot, its area of shared memory.
+ *   For example, job 7 prints "50%", and the stream's partial_line_job becomes 7. The line is ended
+ *   once the child's oldest running job is 8 or none, and the pipe is empty.
  * - When an output is congested, the master stops reading the pipes that feed it. If the program
  *   that reads the output makes no progress for a second, the master reads those pipes again, and
  *   drops and counts their lines.
@@ -25,14 +27,23 @@
 
 enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
+static bool is_from_dispatcher(const jobq__stream *stream)
+{
+    return stream->slot == JOBQ__CAPTURE_DISPATCHER;
+}
+
+static jobq__slot *child_slot(const jobq__capture *capture, const jobq__stream *stream)
+{
+    return jobq__slot_at(capture->shared, (uint32_t)stream->slot);
+}
+
 /* ---- forwarding ------------------------------------------------------------------------------ */
 
 static jobq__output *output_for(const jobq__capture *capture, const jobq__stream *stream)
 {
     if (stream->is_stderr)
         return capture->logger->err_writer;
-    return stream->slot == JOBQ__CAPTURE_DISPATCHER ? &capture->logger->out
-                                                    : capture->logger->children_writer;
+    return is_from_dispatcher(stream) ? &capture->logger->out : capture->logger->children_writer;
 }
 
 typedef struct {
@@ -46,7 +57,7 @@ static void forward_lines(void *user_data, const char *lines, size_t n)
 {
     const forward_context *context = user_data;
 
-    if (context->stream->is_stderr || context->stream->slot == JOBQ__CAPTURE_DISPATCHER ||
+    if (context->stream->is_stderr || is_from_dispatcher(context->stream) ||
         !jobq__logger_is_json(context->capture->logger)) {
         jobq__output_forward(output_for(context->capture, context->stream), lines, n);
         return;
@@ -81,21 +92,21 @@ void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream)
  * have higher numbers. */
 static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream *stream)
 {
-    return stream->exited || stream->slot == JOBQ__CAPTURE_DISPATCHER
-               ? 0
-               : jobq__slot_oldest(jobq__slot_at(capture->shared, (uint32_t)stream->slot));
+    if (stream->exited || is_from_dispatcher(stream))
+        return 0;
+    return jobq__slot_oldest(child_slot(capture, stream));
 }
 
-/* Whether the job that printed the stream's partial line has ended. A child that is still starting
- * may yet complete the line. */
+/* Whether the job that printed the stream's partial line has ended. */
 static bool has_writer_finished(const jobq__capture *capture, const jobq__stream *stream,
                                 uint64_t oldest_job)
 {
-    if (stream->slot == JOBQ__CAPTURE_DISPATCHER)
+    if (is_from_dispatcher(stream))
         return false;
     if (oldest_job != 0 && oldest_job <= stream->partial_line_job)
         return false;
-    return atomic_load(&jobq__slot_at(capture->shared, (uint32_t)stream->slot)->started);
+    /* A child that is still starting runs no job, but its startup code may complete the line. */
+    return atomic_load(&child_slot(capture, stream)->started);
 }
 
 /* Call this when the pipe is empty. Terminates a partial line once the child has exited or finished
@@ -119,7 +130,7 @@ static void end_stream(jobq__capture *capture, jobq__stream *stream)
 /* Handles the n bytes that have just been read into capture->chunk. */
 static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream, size_t n)
 {
-    if (stream->slot == JOBQ__CAPTURE_DISPATCHER) {
+    if (is_from_dispatcher(stream)) {
         jobq__buf_add(&stream->deferred, capture->chunk, n);
         capture->has_deferred = true;
         return;
@@ -130,11 +141,14 @@ static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream,
 }
 
 /* Notes which job wrote the data in a child's stdout pipe, for the "id" field of the JSON log, and
- * ends a partial line of the previous job. Call this before reading the pipe, because the child
- * starts its next job as soon as the pipe is empty. */
+ * ends a partial line of the previous job.
+ *
+ * After a job, the child leaves the job's id in its slot until the pipe is empty. Call this before
+ * reading the pipe, because afterwards the slot may already have the id of the next job. */
 static void update_job_id(jobq__capture *capture, jobq__stream *stream)
 {
-    const jobq__slot *slot = jobq__slot_at(capture->shared, (uint32_t)stream->slot);
+    const jobq__slot *slot = child_slot(capture, stream);
+    /* If the child has exited, its slot may belong to a new child. */
     const char *id = atomic_load(&slot->pid) == stream->pid ? slot->output_job_id : "";
 
     if (strncmp(id, stream->job_id, JOBQ_ID_SIZE) != 0)
@@ -142,8 +156,9 @@ static void update_job_id(jobq__capture *capture, jobq__stream *stream)
     *stpncpy(stream->job_id, id, JOBQ_ID_SIZE - 1) = '\0';
 }
 
-/* Reads and handles one chunk, or closes the stream at its end. Returns true if data was read. */
-static bool read_stream(jobq__capture *capture, jobq__stream *stream)
+/* Reads and handles one chunk, or closes the stream at its end. Returns true if data was read.
+ * `oldest_job` is as in end_line_if_abandoned(). */
+static bool read_stream(jobq__capture *capture, jobq__stream *stream, uint64_t oldest_job)
 {
     const ssize_t n = read(stream->fd, capture->chunk, capture->chunk_size);
 
@@ -155,7 +170,7 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream)
         return false;
     stream->backlog = 0;
     if (n < 0 && errno == EAGAIN)
-        end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
+        end_line_if_abandoned(capture, stream, oldest_job);
     else
         end_stream(capture, stream);
     return false;
@@ -163,14 +178,16 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream)
 
 /* ---- ordering the dispatcher's output -------------------------------------------------------- */
 
-/* Polls the children's pipes without waiting. Returns false on error. */
+/* Finds out, without waiting, which of the children's pipes have data. The answers go into
+ * capture->child_polls, and each child's oldest job just before the poll goes into
+ * oldest_job_at_child_poll. Returns false on error. */
 static bool poll_children(jobq__capture *capture)
 {
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
 
-        capture->child_polls[i] = (struct pollfd){
-            .fd = stream->slot == JOBQ__CAPTURE_DISPATCHER ? -1 : stream->fd, .events = POLLIN};
+        capture->child_polls[i] =
+            (struct pollfd){.fd = is_from_dispatcher(stream) ? -1 : stream->fd, .events = POLLIN};
         stream->oldest_job_at_child_poll = oldest_running(capture, stream);
     }
     return poll(capture->child_polls, capture->count, 0) >= 0;
@@ -178,7 +195,7 @@ static bool poll_children(jobq__capture *capture)
 
 /* Records how many bytes of each child must be forwarded before the dispatcher's output. If a pipe
  * is empty, the partial line of a finished job is forwarded at once. */
-static void measure_backlog(jobq__capture *capture)
+static void measure_backlog_and_end_lines(jobq__capture *capture)
 {
     if (!poll_children(capture))
         return;
@@ -195,7 +212,8 @@ static void measure_backlog(jobq__capture *capture)
     }
 }
 
-/* Forwards the partial lines of finished jobs, which must also precede the dispatcher's output. */
+/* Forwards the partial lines of finished jobs. A backlog may have ended in such a line, which must
+ * also precede the dispatcher's output. */
 static void end_abandoned_lines(jobq__capture *capture)
 {
     bool has_partial_line = false;
@@ -251,23 +269,19 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
-static bool is_readable(const jobq__capture *capture, size_t i)
+static struct pollfd output_poll(const jobq__output *out)
 {
-    return capture->polls[JOBQ__CALLER_FDS + i].fd >= 0 &&
-           capture->polls[JOBQ__CALLER_FDS + i].revents;
-}
-
-static void watch_output(jobq__capture *capture, const jobq__output *out, size_t i)
-{
-    capture->polls[JOBQ__CALLER_FDS + capture->count + i] =
-        (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
+    return (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
 }
 
 /* Fills capture->polls with the caller's descriptors, the streams and the three outputs, in that
- * order. A stream that must not be read now gets -1, which poll() ignores. Returns the timeout. */
+ * order, and notes each child's oldest job in oldest_job_at_poll. A stream that must not be read
+ * now gets -1, which poll() ignores. Returns the timeout. */
 static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t now_ms,
                              int64_t wait_ms)
 {
+    struct pollfd *output_polls = &capture->polls[JOBQ__CALLER_FDS + capture->count];
+
     for (size_t i = 0; i < JOBQ__CALLER_FDS; i++)
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
@@ -280,31 +294,44 @@ static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t n
         if (delay_ms && delay_ms < wait_ms)
             wait_ms = delay_ms;
     }
-    watch_output(capture, &capture->logger->out, 0);
-    watch_output(capture, &capture->logger->err, 1);
-    watch_output(capture, &capture->logger->children, 2);
+    output_polls[0] = output_poll(&capture->logger->out);
+    output_polls[1] = output_poll(&capture->logger->err);
+    output_polls[2] = output_poll(&capture->logger->children);
     return wait_ms;
 }
 
-/* Reads either the dispatcher's streams or the children's. Returns true if any data was read. */
-static bool read_streams(jobq__capture *capture, bool from_dispatcher)
+/* Handles the result of poll() for stream i. Returns true if data was read. */
+static bool read_if_ready(jobq__capture *capture, size_t i)
 {
-    bool received = false;
+    const struct pollfd *polled = &capture->polls[JOBQ__CALLER_FDS + i];
+    jobq__stream *stream = &capture->streams[i];
 
-    for (size_t i = 0; i < capture->count; i++) {
-        jobq__stream *stream = &capture->streams[i];
-
-        if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
-            capture->polls[JOBQ__CALLER_FDS + i].fd < 0)
-            continue;
-        if (is_readable(capture, i) && !from_dispatcher && !stream->is_stderr)
-            update_job_id(capture, stream);
-        if (is_readable(capture, i))
-            received = read_stream(capture, stream) || received;
-        else
-            end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
+    if (polled->fd < 0)
+        return false;
+    if (!polled->revents) { /* the pipe is empty */
+        end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
+        return false;
     }
-    return received;
+    if (!is_from_dispatcher(stream) && !stream->is_stderr)
+        update_job_id(capture, stream);
+    return read_stream(capture, stream, stream->oldest_job_at_poll);
+}
+
+/* Reads the dispatcher's streams and then the children's. Returns true if any data was read. */
+static bool read_streams(jobq__capture *capture)
+{
+    bool dispatcher_wrote = false, child_wrote = false;
+
+    for (size_t i = 0; i < capture->count; i++)
+        if (is_from_dispatcher(&capture->streams[i]))
+            dispatcher_wrote |= read_if_ready(capture, i);
+    if (dispatcher_wrote)
+        measure_backlog_and_end_lines(capture);
+
+    for (size_t i = 0; i < capture->count; i++)
+        if (!is_from_dispatcher(&capture->streams[i]))
+            child_wrote |= read_if_ready(capture, i);
+    return dispatcher_wrote || child_wrote;
 }
 
 /* Polls once and forwards the available output. Returns true if any data was read. */
@@ -316,10 +343,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     wait_ms = prepare_polls(capture, fds, now_ms, wait_ms);
     if (poll(capture->polls, JOBQ__CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
         return false;
-    received = read_streams(capture, /* from_dispatcher */ true);
-    if (received)
-        measure_backlog(capture);
-    received = read_streams(capture, /* from_dispatcher */ false) || received;
+    received = read_streams(capture);
     now_ms = jobq__clock_mono_ms();
     forward_deferred(capture, now_ms);
     jobq__logger_flush(capture->logger, now_ms);
@@ -346,7 +370,7 @@ void jobq__capture_finish(jobq__capture *capture)
     const int64_t end_ms = jobq__clock_mono_ms() + FINISH_TIMEOUT_MS;
     bool received = true;
 
-    measure_backlog(capture);
+    measure_backlog_and_end_lines(capture);
     while (jobq__clock_mono_ms() < end_ms &&
            (received || capture->has_deferred || has_backlog(capture)))
         received = poll_streams(capture, no_fds, received ? 0 : FINISH_POLL_MS);

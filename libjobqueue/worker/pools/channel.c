@@ -5,8 +5,8 @@
  * numbers. channel.h defines the formats.
  *
  * The supervisor passes the socket in an environment variable, together with:
- * - the restart mark (generation and control version), which identifies the restart requests that
- *   the pool's previous process has already seen;
+ * - the restart mark: the store's two counters of restart requests (generation and control
+ *   version), as the pool's previous process last saw them. Only newer requests apply to this one;
  * - the instance, a part of the worker id that stays the same when the pool is restarted;
  * - the name of the pool.
  */
@@ -35,8 +35,8 @@ enum {
 static struct {
     pid_t supervisor; /* 0 = none */
     int fd;
-    jobq__fd_identity identity;
-    jobq_restart_mark seen;
+    jobq__fd_identity identity; /* recognizes the socket, in case `fd` is closed and reused */
+    jobq_restart_mark previous_mark;
     char pool[JOBQ__POOL_NAME_SIZE];
 } channel;
 
@@ -71,7 +71,8 @@ const char *jobq__channel_open(void)
         jobq__channel_adopt_instance();
         channel.supervisor = (pid_t)fields[FIELD_SUPERVISOR];
         channel.fd = (int)fields[FIELD_FD];
-        channel.seen = (jobq_restart_mark){fields[FIELD_GENERATION], fields[FIELD_CONTROL_VERSION]};
+        channel.previous_mark =
+            (jobq_restart_mark){fields[FIELD_GENERATION], fields[FIELD_CONTROL_VERSION]};
         jobq__format(channel.pool, sizeof(channel.pool), "%s", pool);
         jobq__fd_identify(channel.fd, &channel.identity);
         fcntl(channel.fd, F_SETFD, FD_CLOEXEC);
@@ -91,7 +92,7 @@ static bool send_line(const char *keyword, const char *text, size_t n, int send_
     if (length >= (int)sizeof(line) || !jobq__fd_is(channel.fd, &channel.identity) ||
         send(channel.fd, line, (size_t)length, MSG_NOSIGNAL | send_flags) != length)
         return false;
-    kill(channel.supervisor, SIGCHLD); /* only wakes it */
+    kill(channel.supervisor, SIGCHLD); /* wakes the supervisor, so that it reads the line */
     return true;
 }
 
@@ -103,39 +104,45 @@ static int unreachable_error(void)
 
 int jobq__channel_send(const char *keyword, const char *text, size_t n)
 {
-    return send_line(keyword, text, n, /* flags */ 0) ? 0 : unreachable_error();
+    return send_line(keyword, text, n, /* send_flags */ 0) ? 0 : unreachable_error();
 }
 
-/* Reports the JOBQ__REPORT_* `flags`, plus those that follow from the worker's options. */
-static bool send_report(const jobq_worker *worker, int flags, jobq_restart_mark seen,
-                        int send_flags)
+/* Returns the flags that tell the supervisor about the worker's options. */
+static int option_flags(const jobq__settings *settings)
 {
-    const jobq__settings *settings = &worker->run_conf->s;
-    char text[64];
-    int n;
+    int flags = 0;
 
-    flags |= JOBQ__REPORT_STARTED;
     if (settings->rolling_restart)
         flags |= JOBQ__REPORT_ROLLING;
     if (settings->stop_when_empty || settings->stop_when_empty_for_ms || settings->once)
-        flags |= JOBQ__REPORT_FINITE;
+        flags |= JOBQ__REPORT_FINITE; /* the worker ends by design, and must not be restarted */
     if (settings->processes == 0)
-        flags |= JOBQ__REPORT_INLINE;
-    n = jobq__format(text, sizeof(text), "%d %lld %lld", flags, (long long)seen.generation,
-                     (long long)seen.control_version);
+        flags |= JOBQ__REPORT_INLINE; /* the worker runs jobs itself, without child processes */
+    return flags;
+}
+
+/* Reports the worker's state (JOBQ__REPORT_*) and the restart requests that it has `seen`.
+ * `send_flags` are those of send(). */
+static bool send_report(const jobq_worker *worker, int state_flags, jobq_restart_mark seen,
+                        int send_flags)
+{
+    const int flags = JOBQ__REPORT_STARTED | state_flags | option_flags(&worker->run_conf->s);
+    char text[64];
+    const int n = jobq__format(text, sizeof(text), "%d %lld %lld", flags,
+                               (long long)seen.generation, (long long)seen.control_version);
+
     return send_line("report", text, (size_t)n, send_flags);
 }
 
 /* Tells the supervisor that the application has loaded and the worker is starting. */
 int jobq__channel_join(jobq_worker *worker)
 {
-    /* Continue from the previous process's mark. A restart that was requested while the application
-     * was loading is then obeyed, as it must be, because the loaded code may already be
-     * outdated. */
-    if (channel.seen.generation != JOBQ__RESTART_MARK_UNKNOWN)
-        worker->restart_mark = channel.seen;
+    /* A deployment may have requested a restart while this process was still loading the old code.
+     * Continuing from the previous process's mark makes the worker obey that request. */
+    if (channel.previous_mark.generation != JOBQ__RESTART_MARK_UNKNOWN)
+        worker->restart_mark = channel.previous_mark;
     jobq__os_kill_on_parent_exit();
-    return send_report(worker, /* flags */ 0, worker->restart_mark, /* send_flags */ 0)
+    return send_report(worker, /* state_flags */ 0, worker->restart_mark, /* send_flags */ 0)
                ? 0
                : unreachable_error();
 }
@@ -145,13 +152,19 @@ bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mar
     return send_report(worker, flags, seen, MSG_DONTWAIT);
 }
 
+static bool has_supervisor(void)
+{
+    return jobq__channel_open() != NULL;
+}
+
 /* If an operator has stopped the worker, tells the supervisor not to start it again (FINITE). */
 void jobq__channel_leave(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
+    const bool stopped_by_operator =
+        control_block && atomic_load(&control_block->stop_reason) == JOBQ__STOP_COMMAND;
 
-    if (control_block && atomic_load(&control_block->stop_reason) == JOBQ__STOP_COMMAND &&
-        jobq__channel_open())
+    if (stopped_by_operator && has_supervisor())
         send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE, worker->restart_mark,
                     /* send_flags */ 0);
 }

@@ -102,16 +102,17 @@ def _format_stack(trace: TracebackType) -> str:
     if (text := _stack_cache.get(key)) is None:
         if len(_stack_cache) >= _MAX_CACHED_STACKS:
             _stack_cache.clear()
-        text = _stack_cache[key] = "".join(traceback.format_tb(trace, limit=-_MAX_FRAMES))[
-            :_MAX_STACK_CHARACTERS
-        ]
+        frames = traceback.format_tb(trace, limit=-_MAX_FRAMES)
+        text = "".join(frames)[:_MAX_STACK_CHARACTERS]
+        _stack_cache[key] = text
     return text
 
 
 def _format_exception(error: BaseException) -> str:
     """Like traceback.format_exception(), but uses the cached stack for a simple exception."""
     trace = _skip_internal_frames(error.__traceback__)
-    # A group has nested tracebacks. The hint "Did you mean" of the other two depends on the frames.
+    # A group has nested tracebacks. For NameError and AttributeError, Python needs the frames to
+    # add its hint "Did you mean".
     needs_full_formatting = isinstance(error, (BaseExceptionGroup, NameError, AttributeError))
     is_chained = error.__cause__ is not None or error.__context__ is not None
     if trace and not needs_full_formatting and not is_chained:
@@ -137,7 +138,8 @@ def _underlying_error(error: BaseException) -> BaseException:
 
 def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     """Returns the class, message, file:line and traceback. Variable values are left out."""
-    # job.step() raises StepFailed in place of an earlier exception, whose details it carries.
+    # When the function given to job.step() has failed for good, possibly in an earlier run, the
+    # handler gets StepFailed. Report the function's own exception, whose details it carries.
     if isinstance(error, StepFailed) and error.error_class:
         return error.error_class, str(error), error._location, error._trace
     cause = _underlying_error(error)
@@ -148,25 +150,35 @@ def error_with_frames(message: str, trace: str) -> RecordedError:
     """Rebuilds the traceback of a process that died, so that logs and Sentry show its frames."""
     entry = None
     for file, line, name in reversed(_FRAME.findall(trace)):
-        # Calling a generator function creates a frame without running it.
+        # A traceback needs frame objects, which have no constructor. So give an empty generator
+        # function this file, name and line. Calling it creates a frame without running any code.
         code = (lambda: (yield)).__code__
         code = code.replace(co_filename=file, co_name=name, co_firstlineno=int(line))
-        entry = TracebackType(entry, FunctionType(code, {})().gi_frame, -1, int(line))
+        generator = FunctionType(code, {})()
+        entry = TracebackType(entry, generator.gi_frame, -1, int(line))
     return RecordedError(message).with_traceback(entry)
+
+
+def _utf8(text: str) -> bytes:
+    return text.encode(errors="backslashreplace")
 
 
 def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
     """Sets the error that is stored with the job's outcome. `text` replaces its message."""
-    parts = ("", error, "", "") if isinstance(error, str) else describe_error(error)
-    parts = parts[0], text or parts[1], parts[2], parts[3]
-    cls, message, location, trace = (part.encode(errors="backslashreplace") for part in parts)
-    job._set_error(cls or None, message, location or None, trace or None)
+    if isinstance(error, str):
+        cls, message, location, trace = "", error, "", ""
+    else:
+        cls, message, location, trace = describe_error(error)
+    job._set_error(
+        _utf8(cls) or None, _utf8(text or message), _utf8(location) or None, _utf8(trace) or None
+    )
 
 
 def may_retry(job: Job, error: BaseException) -> bool:
     """Returns False if the error is a NotRetryable, or dont_retry or retry_on excludes it."""
     if isinstance(error, NotRetryable):
         return False
+    # The handler's options dont_retry and retry_on list classes by short or qualified name.
     classes = type(error).__mro__
     names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
     return job._worker is None or job._worker.may_retry(job, names, isinstance(error, RetryAfter))
@@ -187,9 +199,10 @@ def ungrouped(error: BaseException) -> BaseException:
 
     An asyncio.TaskGroup wraps the failure of job.astep(), which must still be recognised.
     """
-    for member in map(ungrouped, error.exceptions) if isinstance(error, ExceptionGroup) else ():
-        if isinstance(member, StepError):
-            return member
+    if isinstance(error, ExceptionGroup):
+        for member in map(ungrouped, error.exceptions):
+            if isinstance(member, StepError):
+                return member
     return error
 
 
@@ -212,15 +225,17 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
     """Logs a failed attempt. `cause` is the exception, or a description if there is none."""
     error = None if isinstance(cause, str) else _underlying_error(cause)
     with suppress(BaseException):  # a failing log handler must not change the job's outcome
+        if error is None or isinstance(error, RecordedError):  # no original exception to name
+            description = str(cause)
+        else:
+            description = f"{class_name(type(error))}: {message_of(error)}"
         _attempt_log.log(
             logging.WARNING if isinstance(error, RetryAfter) else logging.ERROR,
             "Queue job %s %s failed on attempt %d: %.2000s",
             job.name,
             job.id,
             job.attempt,
-            str(cause)
-            if error is None or isinstance(error, RecordedError)
-            else f"{class_name(type(error))}: {message_of(error)}",
+            description,
             exc_info=None if error is None else (type(error), error, error.__traceback__),
             extra={
                 "job_id": job.id,
@@ -232,16 +247,20 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
         )
 
 
+def _last_attempt_logged_error(info: JobInfo) -> bool:
+    """Whether log_failed_attempt() has already logged a dead job's failure at the level ERROR."""
+    last = info.history[-1] if info.history else {}
+    return bool(
+        info.reason in REASONS_LOGGED_BY_ATTEMPT
+        and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
+        and last["class"] != class_name(RetryAfter)  # which is only logged as a warning
+    )
+
+
 def log_dead_job(info: JobInfo, cause: str) -> None:
     """Logs a permanent failure as an error, or as a warning if the last attempt logged an error."""
     if info.reason == "cancelled":  # someone asked for this, possibly for a whole backlog
         log.info("Queue job %s %s was cancelled", info.name, info.id)
         return
-    last = info.history[-1] if info.history else {}
-    is_reported = (
-        info.reason in REASONS_LOGGED_BY_ATTEMPT
-        and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
-        and last["class"] != class_name(RetryAfter)
-    )
-    level = logging.WARNING if is_reported else logging.ERROR
+    level = logging.WARNING if _last_attempt_logged_error(info) else logging.ERROR
     log.log(level, "Queue job %s %s failed permanently: %.2000s", info.name, info.id, cause)

@@ -7,7 +7,11 @@
  * - With two rows, `VALUES [(?1, ?2),]` becomes `VALUES (?, ?),(?, ?)`.
  *
  * Each length needs its own prepared statement. To keep their number small, lists are padded to a
- * power of four. mysql_call in client.h describes the arguments.
+ * power of four.
+ *
+ * A mysql_call (client.h) has the query and its arguments. `repeat` is the number of copies of the
+ * section. If `row_size` is not 0, `args` has a row of that many arguments for each copy. With
+ * `bulk`, only one copy is prepared, and MariaDB executes it for all rows in one request (bulk.c).
  */
 #include <stdlib.h>
 
@@ -43,7 +47,9 @@ static size_t padded_list_length(const mysql_call *call)
 {
     size_t longest = 0;
 
-    for (const mysql_arg *arg = call->args; arg && !call->row_size && arg->type != ARG_END; arg++)
+    if (!call->args || call->row_size > 0) /* rows have no lists, and no ARG_END */
+        return 1;
+    for (const mysql_arg *arg = call->args; arg->type != ARG_END; arg++)
         if (is_list(arg) && arg->count > longest)
             longest = arg->count;
     return jobq__mysql_padded_length(longest);
@@ -51,41 +57,71 @@ static size_t padded_list_length(const mysql_call *call)
 
 enum { OUTSIDE_SECTION = -1 };
 
-/* Appends the placeholders for argument number `arg`. `copy` says which repetition of a section is
- * being expanded, or is OUTSIDE_SECTION. Outside a section, a list gets a placeholder for each
- * element. Inside, the n-th repetition uses the n-th row of arguments, or without rows the n-th
- * element of a list. */
-static void expand_argument(expansion *expanded, size_t arg, int copy)
+static void add_placeholder(expansion *expanded, size_t arg, size_t list_index)
 {
-    const bool is_whole_list = copy == OUTSIDE_SECTION && is_list(&expanded->call->args[arg]);
-    const size_t first = copy == OUTSIDE_SECTION ? 0 : (size_t)copy;
-    const size_t count = is_whole_list ? expanded->statement->list_length : 1;
+    const mysql_placeholder placeholder = {.arg = arg, .list_index = list_index};
+
+    jobq__buf_add(&expanded->placeholders, &placeholder, sizeof(placeholder));
+    jobq__buf_adds(&expanded->sql, "?");
+}
+
+/* Outside a section, a list gets a placeholder for each element. */
+static void expand_argument(expansion *expanded, size_t arg)
+{
+    const size_t count = is_list(&expanded->call->args[arg]) ? expanded->statement->list_length : 1;
 
     for (size_t i = 0; i < count; i++) {
-        const mysql_placeholder placeholder = {.arg = first * expanded->call->row_size + arg,
-                                               .list_index = first + i};
-
-        jobq__buf_add(&expanded->placeholders, &placeholder, sizeof(placeholder));
-        jobq__buf_adds(&expanded->sql, i ? ",?" : "?");
+        if (i > 0)
+            jobq__buf_adds(&expanded->sql, ",");
+        add_placeholder(expanded, arg, i);
     }
 }
 
-/* Converts ?1, ?2, ... to plain placeholders, repeats [sections], and copies 'strings' as is. */
+/* The n-th copy of a section uses the n-th row of arguments. If the call has no rows, all copies
+ * share the arguments, and the n-th copy uses the n-th element of a list. */
+static void expand_section_argument(expansion *expanded, size_t arg, size_t copy)
+{
+    const size_t row_start = copy * expanded->call->row_size;
+
+    add_placeholder(expanded, row_start + arg, /* list_index */ copy);
+}
+
+/* Returns the end of the 'string' or the single character at `p`. */
+static const char *skip_literal(const char *p)
+{
+    return *p == '\'' ? strchr(p + 1, '\'') + 1 : p + 1;
+}
+
+/* Expands the "?N" at `p`, and returns its end. */
+static const char *expand_parameter(expansion *expanded, const char *p, int copy)
+{
+    char *end;
+    const size_t arg = strtoul(p + 1, &end, 10) - 1;
+
+    if (copy == OUTSIDE_SECTION)
+        expand_argument(expanded, arg);
+    else
+        expand_section_argument(expanded, arg, (size_t)copy);
+    return end;
+}
+
+/* Converts ?1, ?2, ... to plain placeholders, repeats [sections], and copies 'strings' as is.
+ * `copy` says which copy of a section the text is, or is OUTSIDE_SECTION. */
 static void expand(expansion *expanded, const char *p, const char *end, int copy)
 {
-    for (char *next; p < end; p = next) {
+    for (const char *next; p < end; p = next) {
         if (*p == '?') {
-            expand_argument(expanded, strtoul(p + 1, &next, 10) - 1, copy);
+            next = expand_parameter(expanded, p, copy);
         } else if (*p == '[') {
             const int copies = (int)expanded->statement->repeat;
-            char *const close = strchr(p, ']');
+            const char *close = strchr(p, ']');
             const char *end_without_comma = close[-1] == ',' ? close - 1 : close;
 
             for (int i = 0; i < copies; i++)
                 expand(expanded, p + 1, i == copies - 1 ? end_without_comma : close, i);
             next = close + 1;
         } else {
-            next = (*p == '\'' ? strchr(p + 1, '\'') : (char *)p) + 1;
+            next = skip_literal(p);
             jobq__buf_add(&expanded->sql, p, (size_t)(next - p));
         }
     }
@@ -129,19 +165,28 @@ static bool ends_with_for_update(const char *sql)
     return clause && strcmp(clause, "FOR UPDATE") == 0;
 }
 
+/* Builds the text to prepare. With no_wait, the statement must fail instead of waiting for a row
+ * lock. MariaDB accepts a lock timeout of 0. MySQL's minimum is a second, so there only locking
+ * reads can fail at once, with NOWAIT. */
+static void build_sql(const mysql_store *store, expansion *expanded)
+{
+    const char *sql = expanded->call->sql;
+    const bool no_wait = expanded->statement->no_wait;
+    const bool is_mariadb = store->supports_compound; /* MySQL lacks BEGIN NOT ATOMIC */
+
+    if (no_wait && is_mariadb)
+        jobq__buf_adds(&expanded->sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
+    expand(expanded, sql, sql + strlen(sql), OUTSIDE_SECTION);
+    if (no_wait && !is_mariadb && ends_with_for_update(sql))
+        jobq__buf_adds(&expanded->sql, " NOWAIT");
+}
+
 static int prepare(mysql_store *store, mysql_statement *statement, const mysql_call *call)
 {
     expansion expanded = {.call = call, .statement = statement};
     int rc;
 
-    /* With no_wait, the statement must fail instead of waiting for a row lock. MariaDB (recognized
-     * by supports_compound) accepts a lock timeout of 0. MySQL's minimum is a second, so there only
-     * locking reads can fail at once, with NOWAIT. */
-    if (statement->no_wait && store->supports_compound)
-        jobq__buf_adds(&expanded.sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
-    expand(&expanded, call->sql, call->sql + strlen(call->sql), OUTSIDE_SECTION);
-    if (statement->no_wait && !store->supports_compound && ends_with_for_update(call->sql))
-        jobq__buf_adds(&expanded.sql, " NOWAIT");
+    build_sql(store, &expanded);
     statement->placeholders = (void *)expanded.placeholders.p;
     statement->param_count = expanded.placeholders.n / sizeof(*statement->placeholders);
     statement->param_binds =
@@ -260,6 +305,8 @@ int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args)
 
 enum { MAX_ROWS_WITHOUT_BULK = 256, MAX_STATEMENT_BYTES = 4 << 20, ARG_OVERHEAD_BYTES = 16 };
 
+/* Returns how many of `count` rows the next INSERT takes. Rows cannot be padded as lists are, so
+ * without bulk execution, 21 rows are inserted as 16, 4 and 1. */
 size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
 {
     const size_t max_rows = store->supports_bulk ? MYSQL_MAX_BATCH : MAX_ROWS_WITHOUT_BULK;

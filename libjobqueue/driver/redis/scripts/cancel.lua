@@ -9,9 +9,11 @@
 --   ARGV[2]    the reason of death to store (JOBQ_REASON_*)
 --   ARGV[3]    an entry to append to the history of each job that becomes dead, or ''
 --   ARGV[4]    1 to delete waiting jobs instead of making them dead
---   ARGV[5]    1 to treat waiting jobs as not found
---   ARGV[6]    1 to remove the requests of reserved jobs instead
---   ARGV[7]    1 to treat jobs with attachments as not found
+--   ARGV[5]    1 to treat waiting jobs as not found, when the caller only wants to stop a run
+--   ARGV[6]    1 to remove the requests of reserved jobs instead, so that a cancelled job can run
+--              once more to compensate its steps
+--   ARGV[7]    1 to treat jobs with attachments (saved step results or signals) as not found. The
+--              caller saw none, and must look again at a job that has saved a step since.
 --   ARGV[8..]  for each job:
 --                - its id
 --                - its retention as a dead job in milliseconds (0: unlimited)
@@ -21,13 +23,8 @@
 -- Returns one result per job: 0 if it is now dead or deleted, JOBQ_EEXISTS if it is reserved (this
 -- is no failure; any request was stored), or JOBQ_ENOTFOUND if it is missing, finished or skipped.
 --
--- Terms:
---   record       a delayed, blocked, done or dead job, stored in the hash :jobs
---   entry        a ready or reserved job, stored in the stream of its priority
---   location     where a job is: "priority:entry id" for an entry, or IN_RECORDS
---   attachments  values stored with a job, such as saved step results and signals
---   admission    flags that say how a job counts against concurrency and rate limits, or 0
---   journal      the queue's log of job events, from which workers update limits and flows
+-- A ready or reserved job is an "entry" in the stream of its priority, and its location is
+-- "priority:entry id". Any other job is a "record" in the hash :jobs, with the location IN_RECORDS.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -45,30 +42,33 @@
 
 local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 local history_entry, deletes = ARGV[3], ARGV[4] == '1'
-local only_reserved, withdraws = ARGV[5] == '1', ARGV[6] == '1'
+local only_reserved, removes_request = ARGV[5] == '1', ARGV[6] == '1'
 local skip_with_attachments = ARGV[7] == '1' and key_exists(queue .. ':attached')
-local must_notify = has_waiters(queue)
+local must_notify = has_waiters(queue) -- whether any client is waiting for a job to end
 
 -- The functions below return the result for one `target`, a job to cancel. It has the fields `id`,
 -- `location`, `retention_ms` and optionally `failure_hook_arg`, the index of its push item in ARGV.
 
-local function delete(target, job)
-    job.id = target.id
-    delete_jobs(queue, {job})
+-- `stored` is the job's record, or a table that describes its entry.
+local function delete(target, stored)
+    stored.id = target.id
+    delete_jobs(queue, {stored})
     return 0
 end
 
 -- Stores a job as dead, after the caller has deleted its record or entry. `meta` is its decoded
--- metadata, and `job` is the encoded job.
-local function mark_dead(target, priority, meta, job, admission)
+-- metadata, and `job` is the encoded job. `limit_flags`, from admission_of(), say how the job has
+-- counted against concurrency and rate limits.
+local function mark_dead(target, priority, meta, job, limit_flags)
     local id = target.id
-    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_DEAD, reason)
+    -- Log an event, so that limits stop counting the job (flags 0) and its batch or chain reacts.
+    journal_change(queue, job, limit_flags, 0, JOBQ_JOB_EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
     end
     release_unique_key(queue, unique_key_of(job), id)
-    stop_awaiting(queue, id)
+    stop_awaiting(queue, id) -- the job may have been waiting for a signal or for child jobs
     store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(),
         target.retention_ms)
     if must_notify then
@@ -89,8 +89,8 @@ local function cancel_record(target)
         return delete(target, record)
     end
     delete_waiting_record(queue, target.id, record)
-    local admission = admission_of(record.meta)
-    return mark_dead(target, record.priority, decode_meta(record.meta), record.job, admission)
+    local limit_flags = admission_of(record.meta)
+    return mark_dead(target, record.priority, decode_meta(record.meta), record.job, limit_flags)
 end
 
 -- Cancels a ready job, or updates the cancel request of a reserved one.
@@ -105,11 +105,12 @@ local function cancel_entry(target)
 
     local consumer, delivery_count = read_pending(stream, entry_id)
     if worker_of(consumer) then -- the job is reserved
-        if request > 0 or withdraws then
-            -- A soft request never replaces a hard one.
+        if request > 0 or removes_request then
+            -- The hash :delivery has the request under the location. A soft request never replaces
+            -- a hard one.
             local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
             allow_writes_at_maxmemory(queue)
-            call('HSET', queue .. ':delivery', location, withdraws and 0 or strongest)
+            call('HSET', queue .. ':delivery', location, removes_request and 0 or strongest)
         end
         return JOBQ_EEXISTS
     elseif only_reserved then
@@ -118,11 +119,13 @@ local function cancel_entry(target)
         return delete(target, {location = location, job = job, meta = encoded_meta})
     end
 
-    -- The job is ready. It may have progress and counters from a delivery whose lease expired.
+    -- The job is ready, but may have run before on a worker that died. Its progress and its crash
+    -- and stall counts are then stored under its location. delete_entry() removes them, so they are
+    -- read first and carried over to the dead job.
     local meta = decode_meta(encoded_meta, entry_id, delivery_count)
     local rescue_counters = call('HGET', queue .. ':rescued', location)
     local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
-    local admission = admission_of(current_meta(queue, location, encoded_meta))
+    local limit_flags = admission_of(current_meta(queue, location, encoded_meta))
     delete_entry(queue, location)
     if progress then
         call('HSET', queue .. ':detail', RESULT_PREFIX .. target.id, progress)
@@ -130,11 +133,11 @@ local function cancel_entry(target)
     if rescue_counters then
         merge_rescue_counters(meta, rescue_counters)
     end
-    return mark_dead(target, priority, meta, job, admission)
+    return mark_dead(target, priority, meta, job, limit_flags)
 end
 
 local function cancel(target)
-    -- AWAITED_FIELD is present whenever a job has attachments, even if it awaits none of them.
+    -- Every hash of attachments has AWAITED_FIELD, so this tests whether the job has any.
     local is_skipped = skip_with_attachments and
         call('HGET', attachments_key(queue, target.id), AWAITED_FIELD)
     if is_skipped or not target.location then

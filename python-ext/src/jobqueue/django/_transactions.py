@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable
-from contextlib import nullcontext
 from contextvars import copy_context
 from copy import deepcopy
 from functools import partial
@@ -84,7 +83,9 @@ class TransactionAwareQueue(DjangoThreadQueue):
         super().__init__(dsn)
         self._database = database
         self._joins_transaction = joins_transaction
-        self._join_with(self._joined_queue)  # Job.add_members() joins the transaction too
+        # A running job can add jobs to its batch with Job.add_members(), which bypasses the methods
+        # below. This makes that write use Django's connection too.
+        self._join_with(self._joined_queue)
 
     def _joined_queue(self) -> _core.Queue | None:
         """Returns a queue that writes through Django's connection.
@@ -98,8 +99,11 @@ class TransactionAwareQueue(DjangoThreadQueue):
             return None  # Django forbids the use of its connection in async code
         return View(self, connection).native()
 
-    def _writer(self) -> Any:
-        """Returns a queue whose methods write at once."""
+    def _immediate_queue(self) -> Any:
+        """Returns a queue whose methods write at once, bypassing the overrides below.
+
+        It uses Django's connection if possible. Otherwise it is the base class of this Queue.
+        """
         return self._joined_queue() or super()
 
     def _must_wait(self) -> bool:
@@ -119,21 +123,21 @@ class TransactionAwareQueue(DjangoThreadQueue):
         # the options, because a separate method would bypass the tracing that wraps push().
         on_stored = options.pop("_stored", lambda id: None)
 
-        def write() -> str:
-            id: str = self._writer().push(name, payload, **options)
+        def write(name: str, payload: Any, options: dict[str, Any]) -> str:
+            id: str = self._immediate_queue().push(name, payload, **options)
             on_stored(id)
             return id
 
         if not self._must_wait():
-            return write()
+            return write(name, payload, options)
         name, payload, options = _prepare_for_later(name, payload, options)
-        self._on_commit(write)  # write() sees the copies that were just assigned
+        self._on_commit(partial(write, name, payload, options))
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
         """Pushes a part of the jobs of push_many(), and returns an id or an error for each."""
         if not self._must_wait():
-            return list(self._writer()._push_chunk(items))
+            return list(self._immediate_queue()._push_chunk(items))
 
         results: list[PushResult] = []
         valid_jobs: list[Message] = []
@@ -146,7 +150,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
                 results.append(error)
 
         def write() -> None:
-            for result in self._writer()._push_chunk(valid_jobs):
+            for result in self._immediate_queue()._push_chunk(valid_jobs):
                 if isinstance(result, Exception):
                     raise result
 
@@ -155,13 +159,21 @@ class TransactionAwareQueue(DjangoThreadQueue):
 
     def _create_flow(self, flow: _Flow) -> str:
         """Stores a batch, chain or graph now or after the commit, and returns its id."""
-        if not self._must_wait():
-            joined, connection = self._joined_queue(), connections[self._database]
-            # On a database server, a flow takes several statements, which must commit together.
-            needs_atomic = joined and self.driver != "sqlite" and not _in_transaction(connection)
-            with transaction.atomic(self._database) if needs_atomic else nullcontext():
-                return _store_flow(joined or self, flow)
+        if self._must_wait():
+            return self._create_flow_on_commit(flow)
+        return self._create_flow_now(flow)
 
+    def _create_flow_now(self, flow: _Flow) -> str:
+        joined, connection = self._joined_queue(), connections[self._database]
+        if not joined:
+            return _store_flow(self, flow)
+        if self.driver == "sqlite" or _in_transaction(connection):
+            return _store_flow(joined, flow)
+        # On a database server, a flow takes several statements, which must commit together.
+        with transaction.atomic(self._database):
+            return _store_flow(joined, flow)
+
+    def _create_flow_on_commit(self, flow: _Flow) -> str:
         # Copy the jobs now; list() consumes a lazy iterable. The dry run validates the flow and
         # chooses its id without storing it.
         flow = flow.map_jobs(_copy_of)
@@ -172,12 +184,12 @@ class TransactionAwareQueue(DjangoThreadQueue):
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         """Sends a signal to a job. If that must wait for the commit, the result is always True."""
-        # Django's connection is used only inside a transaction, because only the Queue's own
-        # connection can report that the job does not exist.
+        # A signal that is sent through Django's connection cannot report that the job does not
+        # exist. Unlike a push, it therefore uses that connection only if a transaction is open.
         is_joined = self._joins_transaction and _in_transaction(connections[self._database])
-        send = (self._writer() if is_joined else super())._signal
+        send = (self._immediate_queue() if is_joined else super())._signal
         if self._must_wait():
-            value = _core.decode(_core.encode(value))  # validates and copies it
+            value = _validated_copy(value)
             self._on_commit(lambda: send(id, name, value, key))
             return True
         return bool(send(id, name, value, key))
@@ -190,6 +202,11 @@ def _store_flow(
     return _core.Queue._store_flow(queue, *flow, id, dry_run)
 
 
+def _validated_copy(value: Any) -> Any:
+    """Copies a value by serializing it, so that an unsupported type fails before the commit."""
+    return _core.decode(_core.encode(value))
+
+
 def _prepare_for_later(
     name: str, payload: Any = None, options: dict[str, Any] | None = None
 ) -> tuple[str, Any, dict[str, Any]]:
@@ -197,12 +214,12 @@ def _prepare_for_later(
     options = deepcopy(options or {})
     options["id"] = options.get("id") or str(uuid.uuid4())
     _core.validate_task(name, options, {})
-    return name, _core.decode(_core.encode(payload)), options
+    return name, _validated_copy(payload), options
 
 
 def _copy_of(job: Any) -> Any:
     """Protects a job from later changes to its payload and options."""
     match job:
         case (name, payload, *options) if isinstance(job, tuple):
-            return name, _core.decode(_core.encode(payload)), *deepcopy(options)
+            return name, _validated_copy(payload), *deepcopy(options)
     return job

@@ -4,15 +4,13 @@
 -- delete_finished_job() delete jobs completely. The other functions each remove one part, and also
 -- serve scripts that move a job to another state.
 --
--- Terms:
---   record       a delayed, blocked, done or dead job, stored in the hash :jobs
---   entry        a ready or reserved job, stored in the stream of its priority
---   location     where a job is: "priority:entry id" for an entry, or IN_RECORDS
---   blocked      waiting until a concurrency or rate limit lets the job run
---   successor    a job that waits for another job to release its unique key
---   attachments  values stored with a job, such as saved step results and signals
---   admission    flags that say how a job counts against concurrency and rate limits, or 0
---   journal      the queue's log of job events, from which workers update limits and flows
+-- A ready or reserved job is an "entry" in the stream of its priority, and its location is
+-- "priority:entry id". A job that is delayed, blocked by a limit, done or dead is a "record" in the
+-- hash :jobs, with the location IN_RECORDS. Sorted sets such as :delayed index the records.
+--
+-- journal_change(queue, job, old flags, new flags, event) logs a deletion, so that limits and the
+-- job's batch or chain can react. The flags, from admission_of(), say how the job counts against
+-- concurrency and rate limits. 0 means that it does not count.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -47,8 +45,12 @@ local function end_delay(queue, id, record)
     update_retrying(queue, {[id] = decode_meta(encoded_meta)})
 end
 
--- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor
--- then becomes the owner, and is scheduled for its own due time.
+-- Gives up the claim of the job `id` to a unique key, which may be nil.
+--
+-- The hash :unique has each key's owner. If a push wants to replace an owner that is running, the
+-- new job waits for the key, and is noted in the hash :successor. There are thus two cases:
+-- - The job is the successor. It only stops waiting.
+-- - The job is the owner. Its successor, if any, becomes the owner and runs at its own due time.
 local function release_unique_key(queue, unique_key, id)
     if not unique_key then
         return
@@ -62,6 +64,7 @@ local function release_unique_key(queue, unique_key, id)
         call('HDEL', queue .. ':successor', unique_key)
     end
 
+    -- Pass the key on to the successor.
     local record = is_owner and successor and read_record(queue, successor)
     if not record then
         return
@@ -79,7 +82,8 @@ local function release_unique_key(queue, unique_key, id)
     end
 end
 
--- Deletes a stream entry and the data that is stored under its location.
+-- Deletes a stream entry and the data that is stored under its location: crash and stall counts
+-- in :rescued, and values such as the progress and cancel request in :delivery.
 local function delete_entry(queue, location)
     local priority, entry_id = split_location(location)
     call('XACK', queue .. ':p' .. priority, GROUP, entry_id)
@@ -109,7 +113,7 @@ end
 -- Deletes what remains of a job once its stream entry or record is gone.
 local function delete_job_data(queue, id)
     delete_route_and_details(queue, id)
-    delete_attachments(queue, id)
+    delete_attachments(queue, id) -- saved step results and signals
 end
 
 -- Deletes a done or dead job completely.
@@ -122,67 +126,75 @@ local function delete_finished_job(queue, id)
     end
 end
 
--- Writes a deletion to the journal. `job` is an element of delete_jobs()'s list, and job.job is the
--- encoded job. A done job needs no event, because its end was reported when it completed.
-local function journal_deletion(queue, job)
-    if job.state == JOBQ_DEAD then
-        journal_change(queue, job.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
-    elseif job.state ~= JOBQ_DONE then
-        local meta = job.location and current_meta(queue, job.location, job.meta) or job.meta
-        journal_change(queue, job.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
+-- In the functions below, an `item` describes a job to delete:
+--   id        the job's id
+--   job       the encoded job
+--   meta      its encoded metadata
+--   state     only for a record, whose other fields the item then has too
+--   location  only for a stream entry
+
+-- Logs a deletion. A done job needs no event, because its end was reported when it completed.
+local function journal_deletion(queue, item)
+    if item.state == JOBQ_DEAD then
+        journal_change(queue, item.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+    elseif item.state ~= JOBQ_DONE then
+        local meta = item.location and current_meta(queue, item.location, item.meta) or item.meta
+        journal_change(queue, item.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
     end
 end
 
--- Deletes 1 to 1000 jobs that are not reserved, with one command per key where possible. Each is a
--- record with its `id`, or has the `id`, `location`, `job` and `meta` of a stream entry.
-local function delete_jobs(queue, jobs)
-    local ids, details, entry_ids = {}, {}, {}
+-- Deletes 1 to 1000 jobs that are not reserved, with one command per key where possible.
+local function delete_jobs(queue, items)
+    local ids, detail_names, entries_by_priority = {}, {}, {}
+    -- These checks save commands for each job if the queue does not use a feature.
     local has_details, must_notify = key_exists(queue .. ':detail'), has_waiters(queue)
     local has_attachments = key_exists(queue .. ':attached')
     local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':rescued') > 0
 
+    -- 1. Do what takes a command per job, and collect the arguments for the bulk commands.
     allow_writes_at_maxmemory(queue)
-    for i, job in ipairs(jobs) do
-        ids[i] = job.id
-        journal_deletion(queue, job)
+    for i, item in ipairs(items) do
+        ids[i] = item.id
+        journal_deletion(queue, item)
         -- Blocked jobs, and entries that may have data under their location, are deleted one by
         -- one. All others are deleted in bulk below.
-        if job.state == JOBQ_BLOCKED then
-            delete_waiting_record(queue, job.id, job)
-        elseif job.location and has_delivery_data then
-            delete_entry(queue, job.location)
-        elseif job.location then
-            local priority, entry_id = split_location(job.location)
-            entry_ids[priority] = entry_ids[priority] or {}
-            table.insert(entry_ids[priority], entry_id)
+        if item.state == JOBQ_BLOCKED then
+            delete_waiting_record(queue, item.id, item)
+        elseif item.location and has_delivery_data then
+            delete_entry(queue, item.location)
+        elseif item.location then
+            local priority, entry_id = split_location(item.location)
+            entries_by_priority[priority] = entries_by_priority[priority] or {}
+            table.insert(entries_by_priority[priority], entry_id)
         end
         if has_details then
-            append_detail_fields(details, job.id)
+            append_detail_fields(detail_names, item.id)
         end
         if has_attachments then
-            delete_attachments(queue, job.id)
+            delete_attachments(queue, item.id)
         end
         if must_notify then
-            notify_finished(queue, job.location or IN_RECORDS, job.id)
+            notify_finished(queue, item.location or IN_RECORDS, item.id)
         end
     end
 
-    for priority, list in pairs(entry_ids) do
-        call('XACK', queue .. ':p' .. priority, GROUP, unpack(list))
-        call('XDEL', queue .. ':p' .. priority, unpack(list))
+    -- 2. Delete the entries, the records and their index entries in bulk.
+    for priority, entry_ids in pairs(entries_by_priority) do
+        call('XACK', queue .. ':p' .. priority, GROUP, unpack(entry_ids))
+        call('XDEL', queue .. ':p' .. priority, unpack(entry_ids))
     end
     for _, index in ipairs({':delayed', ':retrying', ':expiry', ':done', ':dead', ':cancelled'}) do
         call('ZREM', queue .. index, unpack(ids))
     end
     call('HDEL', queue .. ':jobs', unpack(ids))
     call('HDEL', queue .. ':ids', unpack(ids))
-    call_in_chunks('HDEL', queue .. ':detail', details)
+    call_in_chunks('HDEL', queue .. ':detail', detail_names)
     remove_routes(unpack(ids))
 
-    -- This comes last, so that no key is passed to a successor that is being deleted too.
+    -- 3. Release the unique keys last, so that none passes to a successor that is being deleted.
     if key_exists(queue .. ':unique') then
-        for _, job in ipairs(jobs) do
-            release_unique_key(queue, unique_key_of(job.job), job.id)
+        for _, item in ipairs(items) do
+            release_unique_key(queue, unique_key_of(item.job), item.id)
         end
     end
 end
