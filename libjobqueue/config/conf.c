@@ -7,6 +7,9 @@
  * push. Its style is the spelling of its option names: max_time, maxTime or --max-time. A binding
  * is the PHP or Python extension.
  *
+ * The values are the members of the struct conf->s, and start as the defaults. The set also records
+ * which options were given explicitly, because only those override another set in a merge.
+ *
  * Every setter converts its value to text and parses that, so all types share one validation.
  */
 #include <jobqueue/sys/array.h>
@@ -55,6 +58,8 @@ const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, cha
     return format_name(conf->style, snake, out, size);
 }
 
+/* For errors that are found after a merge. If command-line options were merged into those of a PHP
+ * worker, for example, the message should say --max-time and not maxTime. */
 const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
                                           size_t size)
 {
@@ -95,7 +100,8 @@ bool jobq__conf_is_option(const char *snake)
 }
 
 /* Returns the name of the i-th public option of the set's scope, or NULL past the end. The internal
- * options come last in the table. */
+ * options come last in the table. jobq__str_nearest and jobq__str_list take callbacks of this form,
+ * and `user_data` is the set. */
 const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
@@ -135,22 +141,25 @@ struct name_iterator {
     char last[NAME_SIZE]; /* holds the name that was returned last */
 };
 
-static const char *next_styled_name(void *user_data, size_t i)
+static const char *styled_name_at(void *user_data, size_t i)
 {
-    struct name_iterator *s = user_data;
-    const char *name = jobq__conf_next_name(s->conf, i);
+    struct name_iterator *iterator = user_data;
+    const char *name = jobq__conf_next_name(iterator->conf, i);
 
-    return name ? jobq__conf_format_name(s->conf, name, s->last, sizeof(s->last)) : NULL;
+    return name ? jobq__conf_format_name(iterator->conf, name, iterator->last,
+                                         sizeof(iterator->last))
+                : NULL;
 }
 
 /* Reports an unknown option that resembles no known one. Valid names are listed only for the
- * connection scope, because the bindings add options to the other scopes. */
+ * connection scope, because the bindings add options to other scopes, whose lists would be
+ * incomplete. */
 static int fail_without_suggestion(jobq_conf *conf, const char *name)
 {
     struct name_iterator name_iterator = {.conf = conf};
     char allowed[700];
 
-    jobq__str_list(allowed, sizeof(allowed), next_styled_name, &name_iterator);
+    jobq__str_list(allowed, sizeof(allowed), styled_name_at, &name_iterator);
     return conf->scope == JOBQ_SCOPE_CONNECTION
                ? jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
                                          "unknown option \"%.64s\" (allowed: %s)", name, allowed)
@@ -166,7 +175,7 @@ static const struct {
                        {JOBQ_SCOPE_PUSH | JOBQ_SCOPE_SCHEDULE, "context"},
                        {JOBQ_SCOPE_PUSH, "guard"}};
 
-static const char *next_binding_option(void *user_data, size_t i)
+static const char *binding_option_at(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
 
@@ -176,20 +185,27 @@ static const char *next_binding_option(void *user_data, size_t i)
     return NULL;
 }
 
-/* Reports an unknown option and suggests a similar one. The search uses both the snake_case form
- * and the name as given, because to_snake() garbles upper-case names like READ_TIMOUT. */
+/* Returns a similar name in the set's scope, or NULL. The search uses both the snake_case form and
+ * the name as given, because to_snake() garbles upper-case names like READ_TIMOUT. */
+static const char *find_similar_option(jobq_conf *conf, const char *name, const char *snake)
+{
+    const char *similar = jobq__str_nearest(snake, jobq__conf_next_name, conf);
+
+    return similar ? similar : jobq__str_nearest(name, jobq__conf_next_name, conf);
+}
+
+/* Reports an unknown option with the first hint that applies: a similar option of this scope, the
+ * scope to which the option belongs, or a similar option of the bindings. */
 static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
 {
     char styled_name[NAME_SIZE];
     const jobq__option *in_other_scope = jobq__conf_find_option(name);
-    const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
+    const char *suggestion = find_similar_option(conf, name, snake);
 
-    if (!suggestion)
-        suggestion = jobq__str_nearest(name, jobq__conf_next_name, conf);
     if (!suggestion && in_other_scope)
         return fail_wrong_scope(conf, in_other_scope);
     if (!suggestion)
-        suggestion = jobq__str_nearest(name, next_binding_option, conf);
+        suggestion = jobq__str_nearest(name, binding_option_at, conf);
     if (!suggestion)
         return fail_without_suggestion(conf, name);
     return jobq__error_set_subject(
@@ -209,13 +225,24 @@ static void cache_lookup(jobq_conf *conf, const jobq__option *option, const char
     conf->cached_option = option;
 }
 
+/* Whether `name` is the option's name in this style, unlike max_time where maxTime is expected. The
+ * leading dashes of a command-line option may be left out. */
+static bool is_spelled_in_style(const char *name, const jobq__option *option, int style)
+{
+    char expected[NAME_SIZE];
+
+    format_name(style, option->name, expected, sizeof(expected));
+    if (style == JOBQ_STYLE_KEBAB && strncmp(name, "--", 2) != 0)
+        return strcmp(name, expected + strlen("--")) == 0;
+    return strcmp(name, expected) == 0;
+}
+
 /* Finds an option of the set's scope by name, and clears the thread's error. If there is none, it
  * sets the error and returns NULL. */
 static const jobq__option *require_option(jobq_conf *conf, const char *name)
 {
-    char snake[NAME_SIZE], styled_name[NAME_SIZE];
+    char snake[NAME_SIZE];
     const jobq__option *option;
-    const char *bare_name = name;
 
     jobq__error_clear();
     if (!conf || !name) {
@@ -224,31 +251,24 @@ static const jobq__option *require_option(jobq_conf *conf, const char *name)
     }
     if (conf->cached_option && strcmp(name, conf->cached_name) == 0)
         return conf->cached_option;
-    if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
-        bare_name += 2;
+
     to_snake(name, snake);
     option = jobq__conf_find_option(snake);
-    /* Reject a name that is spelled in another style, such as max_time for maxTime. */
-    if (option) {
-        const char *expected =
-            jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
-
-        if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? strlen("--") : 0)) != 0)
-            option = NULL;
-    }
-    if (!option)
+    if (!option || !is_spelled_in_style(name, option, conf->style)) {
         fail_unknown_option(conf, name, snake);
-    else if (!(option->scopes & conf->scope))
-        fail_wrong_scope(conf, option);
-    else {
-        cache_lookup(conf, option, name);
-        return option;
+        return NULL;
     }
-    return NULL;
+    if (!(option->scopes & conf->scope)) {
+        fail_wrong_scope(conf, option);
+        return NULL;
+    }
+    cache_lookup(conf, option, name);
+    return option;
 }
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
+/* Whether the option takes this kind of PHP or Python value, such as an integer or a list. */
 static bool accepts_kind(const jobq__option *option, jobq_kind kind)
 {
     return jobq__type_info[option->type].kinds & 1 << kind;
@@ -272,7 +292,9 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *option,
         suggests_units ? ", or " JOBQ__DURATION_FORMAT : "", printable, truncated ? "..." : "");
 }
 
-/* Notes that the option was given explicitly, so that merging copies it and a reset restores it. */
+/* Notes that the option was given explicitly, so that merging copies it and a reset restores it.
+ * is_set answers that for one option, by the offset of its value in conf->s. set_rows lists all
+ * such options, by their rows in the table. */
 static void mark_set(jobq_conf *conf, const jobq__option *option)
 {
     if (!conf->is_set[option->offset])
@@ -280,7 +302,8 @@ static void mark_set(jobq_conf *conf, const jobq__option *option)
     conf->is_set[option->offset] = 1;
 }
 
-/* Handles `rc`, the result of parsing the text at `p`, and returns it. */
+/* Takes `rc`, the result of parsing the text at `p`, and returns it. Marks the option as set after
+ * a success, and sets the error message for an invalid value. */
 static int mark_set_or_report(jobq_conf *conf, const jobq__option *option, int rc, const char *p,
                               size_t n)
 {
@@ -345,6 +368,7 @@ int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
     return jobq_conf_set(conf, name, printable, strlen(printable));
 }
 
+/* Appends an element to a list option. After an error, the option keeps its value. */
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
     const jobq__option *option = require_option(conf, name);
@@ -356,8 +380,9 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
     if (!accepts_kind(option, JOBQ_LIST))
         return fail_invalid_value(conf, option, "a list", strlen("a list"));
     before = conf->s;
+    /* The first delay that is added to `backoff` replaces the default instead of extending it. */
     if (!conf->is_set[option->offset] && option->type == JOBQ__TYPE_BACKOFF)
-        conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
+        conf->s.backoff = (jobq__backoff){0};
     rc = value ? jobq__option_append(option, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
     if (rc < 0)
         conf->s = before;
@@ -389,6 +414,8 @@ int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
     return 0;
 }
 
+/* Sets an option to a PHP or Python value. If the value has the wrong type, *expected_out describes
+ * the right one, so that the binding can raise a TypeError. */
 int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
                         bool numeric_strings, const char **expected_out)
 {
@@ -526,11 +553,15 @@ void jobq_conf_reset(jobq_conf *conf)
     jobq__arena_reset(&conf->strings);
 }
 
+/* Copies the options that are explicitly set in `overrides`. The two sets may differ in scope, and
+ * only the options that both scopes share are copied. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
 {
+    /* These fields record where the options came from, such as the command line. */
     conf->merged_style = overrides->merged_style;
     conf->is_work_command |= overrides->is_work_command;
     conf->check_queue_names |= overrides->check_queue_names;
+
     for (size_t i = 0; i < overrides->set_count; i++) {
         const jobq__option *option = &jobq__options[overrides->set_rows[i]];
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The lifecycle, accessors and counters of a queue handle. Pushing and reserving are in
- * api/client/, and administration is in api/admin/.
+ * The lifecycle, accessors and counters of a queue handle (jobq_queue), the object behind the class
+ * Queue in PHP and Python. A handle has the options and the connection for one store, the database
+ * that holds the jobs, and serves all named queues in it. Pushing and reserving are in api/client/,
+ * and administration is in api/admin/.
  */
 #include "core/queue.h"
 
@@ -14,6 +16,7 @@
 
 #define ROW(constant, name) name,
 const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
+#undef ROW
 
 /* The counter that each outcome of an attempt increments, or -1 for none. */
 const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
@@ -35,7 +38,6 @@ const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNSTARTED] = -1,
     [JOBQ_OUTCOME_SUSPENDED] = -1,
 };
-#undef ROW
 
 static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
 {
@@ -45,10 +47,15 @@ static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
         conf ? jobq__conf_copy(conf) : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     if (!queue->conf)
         return jobq__error_nomem();
-    /* Without a DSN, jobq_queue_select may choose another connection later. It needs the caller's
-     * options as they were before those of the default connection were added. */
-    if (!dsn && !(queue->base_conf = jobq__conf_copy(queue->conf)))
-        return jobq__error_nomem();
+
+    /* Without a DSN, jobq__store_new uses the configured default connection, and adds that
+     * connection's options to queue->conf. base_conf keeps only the caller's options, in case
+     * jobq_queue_select switches to another connection later. */
+    if (!dsn) {
+        queue->base_conf = jobq__conf_copy(queue->conf);
+        if (!queue->base_conf)
+            return jobq__error_nomem();
+    }
     return jobq__store_new(dsn, queue->conf, &queue->store);
 }
 
@@ -70,6 +77,20 @@ int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue **queue_ou
     return 0;
 }
 
+static int init_clone(jobq_queue *copy, const jobq_queue *original)
+{
+    int rc;
+
+    copy->conf = jobq__conf_copy(original->conf);
+    if (!copy->conf)
+        return jobq__error_nomem();
+    rc = jobq__store_clone(original->store, copy->conf, &copy->store);
+    if (rc != 0 || !original->base_conf)
+        return rc;
+    copy->base_conf = jobq__conf_copy(original->base_conf);
+    return copy->base_conf ? 0 : jobq__error_nomem();
+}
+
 int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
 {
     jobq_queue *copy;
@@ -79,12 +100,7 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
     if (!queue || !clone_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and clone_out must not be NULL");
     copy = jobq__zalloc(sizeof(*copy));
-    if (copy)
-        copy->conf = jobq__conf_copy(queue->conf);
-    rc = copy && copy->conf ? jobq__store_clone(queue->store, copy->conf, &copy->store)
-                            : jobq__error_nomem();
-    if (rc == 0 && queue->base_conf && !(copy->base_conf = jobq__conf_copy(queue->base_conf)))
-        rc = jobq__error_nomem();
+    rc = copy ? init_clone(copy, queue) : jobq__error_nomem();
     if (rc < 0) {
         jobq_queue_free(copy);
         return rc;
@@ -93,45 +109,63 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
     return 0;
 }
 
-/* Exchanges the contents of two handles, so that the application's pointer leads to another
- * store. */
-static void swap_queues(jobq_queue *a, jobq_queue *b)
+/* Moves the contents of `replacement` into `queue`, so that the application's pointer leads to
+ * another store. Consumes `replacement`, and returns a handle with the previous contents. */
+static jobq_queue *replace_contents(jobq_queue *queue, jobq_queue *replacement)
 {
-    const jobq_queue previous = *a;
+    const jobq_queue previous = *queue;
 
-    *a = *b;
-    *b = previous;
+    *queue = *replacement;
+    *replacement = previous;
+    return replacement;
 }
 
-/* For tests: switches the handle to an empty memory store, or back to the original store, which
- * waits in `replaced`. Every store but the memory store has JOBQ_FEATURE_SHARED. */
-int jobq_queue_use_memory(jobq_queue *queue, bool enable)
+/* Switches the handle to an empty memory store, and keeps the original in queue->replaced. */
+static int switch_to_memory(jobq_queue *queue)
 {
-    jobq_queue *other = queue->replaced;
-    int rc;
+    jobq_queue *memory = NULL, *original;
+    /* The options are added afterwards, because a store rejects those of other drivers. */
+    int rc = jobq_queue_new("memory:", NULL, &memory);
 
-    if (other && !enable) {
-        queue->replaced = NULL;
-        swap_queues(queue, other);
-        jobq_queue_free(other);
-    } else if (enable && jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED) {
-        /* The options are added afterwards, because a store rejects those of other drivers. */
-        rc = jobq_queue_new("memory:", NULL, &other);
-        if (rc >= 0)
-            rc = jobq_conf_merge(other->conf, queue->conf);
-        if (rc < 0) {
-            jobq_queue_free(other);
-            return rc;
-        }
-        swap_queues(queue, other);
-        queue->replaced = other;
+    if (rc >= 0)
+        rc = jobq_conf_merge(memory->conf, queue->conf);
+    if (rc < 0) {
+        jobq_queue_free(memory);
+        return rc;
     }
+    original = replace_contents(queue, memory);
+    queue->replaced = original;
     return 0;
 }
 
+static void switch_to_original(jobq_queue *queue)
+{
+    jobq_queue *original = queue->replaced;
+
+    queue->replaced = NULL;
+    jobq_queue_free(replace_contents(queue, original));
+}
+
+/* The memory store is the only one that processes cannot share. */
+static bool uses_memory_store(const jobq_queue *queue)
+{
+    return !(jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED);
+}
+
+/* Lets an application's tests switch the handle to a memory store, and back. */
+int jobq_queue_use_memory(jobq_queue *queue, bool enable)
+{
+    if (enable)
+        return uses_memory_store(queue) ? 0 : switch_to_memory(queue);
+    if (queue->replaced)
+        switch_to_original(queue);
+    return 0;
+}
+
+/* Switches a handle that was created without a DSN to another connection. */
 int jobq_queue_select(jobq_queue *queue, const char *connection)
 {
-    jobq_queue *other = NULL;
+    jobq_queue *selected = NULL;
     int rc;
 
     jobq__error_clear();
@@ -142,13 +176,12 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
                                "cannot select another connection: the application created its "
                                "queue with its own connection, %s; create it without a DSN",
                                jobq_queue_dsn(queue));
-    rc = jobq_queue_new(connection, queue->base_conf, &other);
+    rc = jobq_queue_new(connection, queue->base_conf, &selected);
     if (rc < 0)
         return rc;
-    other->base_conf = queue->base_conf;
+    selected->base_conf = queue->base_conf;
     queue->base_conf = NULL;
-    swap_queues(queue, other);
-    jobq_queue_free(other);
+    jobq_queue_free(replace_contents(queue, selected));
     return 0;
 }
 
@@ -202,8 +235,8 @@ void jobq__queue_flush_metrics(jobq_queue *queue)
 }
 
 /* jobq_queue_reserve registers its caller as a worker, and keeps that registration (the idle lease)
- * for the next call. This deletes it, unless it has expired or was inherited through fork(). Errors
- * are ignored because it expires anyway. */
+ * for the next call. This deletes the registration, unless it has expired or belongs to the parent
+ * of a forked process. Errors are ignored, because the registration expires anyway. */
 void jobq__queue_release_idle_lease(jobq_queue *queue)
 {
     struct jobq_error saved;
@@ -248,6 +281,7 @@ const char *jobq_queue_default(const jobq_queue *queue)
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
+/* Counts `rc` if it reports a failure of the store or a lost lease. Returns `rc`. */
 int jobq__count_if_failed(jobq_queue *queue, int rc)
 {
     if (jobq__queue_error_is_ambiguous(rc) || rc == JOBQ_ECONNECT || rc == JOBQ_EBUSY)
@@ -257,6 +291,7 @@ int jobq__count_if_failed(jobq_queue *queue, int rc)
     return rc;
 }
 
+/* Whether the failed call may have taken effect anyway, as when its reply was lost. */
 bool jobq__queue_error_is_ambiguous(int rc)
 {
     return rc == JOBQ_EUNKNOWN || rc == JOBQ_EIO || rc == JOBQ_ETIMEOUT || rc == JOBQ_EPROTO;
@@ -277,6 +312,7 @@ int jobq_queue_migrate(jobq_queue *queue)
     return jobq__count_if_failed(queue, jobq__store_schema(queue->store));
 }
 
+/* Returns the microseconds of one round trip to the store, or an error code. */
 int64_t jobq_queue_ping(jobq_queue *queue)
 {
     int64_t started, now_ms, elapsed_us;
@@ -300,6 +336,7 @@ int jobq_queue_advance_time(jobq_queue *queue, int64_t ms)
         return jobq__error_set(JOBQ_EINVAL,
                                "the time to advance must be 0 to 315619200 seconds, got %lld ms",
                                (long long)ms);
-    queue->pauses.known = false; /* the cache extrapolates the store's clock */
+    /* Drop the cached pauses. The cache would not notice that the jump has ended a timed pause. */
+    queue->pauses.known = false;
     return jobq__store_advance_time(queue->store, ms);
 }

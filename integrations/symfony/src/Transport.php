@@ -51,15 +51,14 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * a "dead" job (see OutcomeListener). The stored message then lacks the stamps of its earlier attempts, so receive()
  * rebuilds them from the job's counters, its last error and its progress note, a short text stored with the job.
  *
- * Other terms:
+ * Each received envelope has a JobStamp, on which the bundle's middleware and listeners record how the attempt went.
+ * This class reads the stamp to settle the job, that is, to store its outcome.
  *
- * - To settle a job is to store the outcome of its delivery.
- * - A lease is a worker's reservation of a job, which expires unless it is renewed.
- * - An abort is an attempt whose failure Messenger could not see, such as a timeout or crash. The next delivery only
- *   reports it to Messenger (see AbortMiddleware).
- * - A step is a part of a handler whose result is stored with the job, and an undo reverses a step (see Steps).
- * - A child is a message whose result another message, its parent, waits for. Its job has a `flowId`.
- * - A blocked job is due, but has to wait, for example for a concurrency limit.
+ * Messenger cannot see an attempt fail if the process times out or crashes. After such an "abort", the next delivery
+ * calls no handler. AbortMiddleware throws JobStamp::$abort instead, so that Messenger's retry strategy applies.
+ *
+ * A handler can use the service Steps to store the results of its parts (steps) with the job, to register functions
+ * that reverse them (undos), and to send child messages and wait for their results. A child's job has a `flowId`.
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
@@ -128,25 +127,39 @@ final class Transport implements
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
-        $delay = max(0, $milliseconds) / 1000;
+        // While Messenger's retry listener runs, `retrying` holds the error of the attempt.
         if ($stamp?->retrying && $stamp->transport === $this && $stamp->job) {
-            // If the handler has used steps, changes to the message are dropped: the stored results fit the original.
-            if (!$stamp->settled && $stamp->stepHandler === null) {
-                $this->reviseIfChanged($stamp->job, $envelope);
-            }
-            // The job itself is retried, so it keeps its id, history, unique key and place in its group.
-            $this->release($stamp, $delay, $stamp->abort ?? self::causeOf($stamp->retrying));
+            $this->retryJob($stamp, $stamp->job, $envelope);
 
             return $envelope;
         }
+        $id = $this->pushJob($envelope, $stamp);
 
+        return $envelope->with(new TransportMessageIdStamp($id));
+    }
+
+    /** Returns the job to its queue. Unlike a copy, it keeps its id, history, unique key and place in its group. */
+    private function retryJob(JobStamp $stamp, Job $job, Envelope $envelope): void
+    {
+        // The stored results of steps fit the original message, so a job with steps ignores changes to the message.
+        $usesSteps = $stamp->stepHandler !== null;
+        if (!$stamp->settled && !$usesSteps) {
+            $this->reviseIfChanged($job, $envelope);
+        }
+        $this->release($stamp, self::delaySeconds($envelope), $stamp->abort ?? self::causeOf($stamp->retrying));
+    }
+
+    /** Pushes a new job and returns its id. The copy of a received message inherits the context of $origin's job. */
+    private function pushJob(Envelope $envelope, ?JobStamp $origin): string
+    {
         [$class, $payload] = $this->encode($envelope);
+        $delay = self::delaySeconds($envelope);
         // The job has unlimited tries (0), because Messenger's retry strategy decides when to give up.
-        $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
-        // With this inherited entry, decode() would take the new job for a rerun and remove its stamps.
+        $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $origin->job->context ?? []];
+        // A copy must keep its stamps, even if the original was a rerun. See hasStampsOfEarlierJob().
         unset($options['context']['$rerun_of']);
         $options += PayloadBuilder::options($envelope);
+
         // A failure transport must keep every message, whatever its unique key.
         $isFailureCopy = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $declared = JobOptions::of($envelope);
@@ -154,16 +167,22 @@ final class Transport implements
             ? ['delay' => $delay, 'tags' => $declared->tags]
             : self::pushOptions($declared, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
-        $options['priority'] ??= $milliseconds < 0 ? 1 : null;
-        $id = $this->translateErrors(
+        $hasNegativeDelay = ($envelope->last(DelayStamp::class)?->getDelay() ?? 0) < 0;
+        $options['priority'] ??= $hasNegativeDelay ? 1 : null;
+
+        // An independent push joins no transaction. A failure copy must not roll back, because its original is deleted.
+        return $this->translateErrors(
             fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $isFailureCopy),
         );
+    }
 
-        return $envelope->with(new TransportMessageIdStamp($id));
+    private static function delaySeconds(Envelope $envelope): int|float
+    {
+        return max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
     }
 
     /**
-     * Returns the arguments with which the message would be pushed, without pushing it.
+     * Returns the arguments with which Steps pushes the message as a child of the running job.
      *
      * @internal
      * @return array<mixed> [name, payload, ...options], as Job::callAll() takes them
@@ -171,7 +190,7 @@ final class Transport implements
     public function describeChild(Envelope $envelope): array
     {
         [$class, $payload] = $this->encode($envelope);
-        $delay = max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
+        $delay = self::delaySeconds($envelope);
         $options = array_filter(
             self::pushOptions(JobOptions::of($envelope), $class, $delay),
             static fn(mixed $value) => $value !== null,
@@ -181,7 +200,7 @@ final class Transport implements
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
 
-    /** @internal Sends a signal, in the open transaction on the store's database if there is one. */
+    /** @internal Sends a value that the job $id can wait for. Joins an open transaction on the store's database. */
     public function signal(string $id, string $name, mixed $value, ?string $key): bool
     {
         return $this->sender->signal($id, $name, $value, $key);
@@ -193,7 +212,7 @@ final class Transport implements
         return $this->sender->waitsForCommit();
     }
 
-    /** @internal */
+    /** @internal Returns the converter between the results of steps or children and their stored form. */
     public function stepValues(): StepValues
     {
         return new StepValues($this->serializer);
@@ -252,14 +271,15 @@ final class Transport implements
             $options;
     }
 
-    /** Makes the job's retry store the envelope, if the attempt has changed the message or its stamps. */
+    /** If the attempt has changed the message or its stamps, makes the next release() replace the job's payload. */
     private function reviseIfChanged(Job $job, Envelope $envelope): void
     {
         $stored = $this->decode($job);
         if ($this->canRebuild($envelope, $stored)) {
             return;
         }
-        // These stamps keep their stored values. receive() adds the job's failures to them, and would count twice.
+        // Leave out the stamps that Messenger has added for retries. receive() adds the job's failures to the stored
+        // retry count, so storing the current count would count each failure twice.
         foreach ([DelayStamp::class, ErrorDetailsStamp::class, RedeliveryStamp::class] as $class) {
             $envelope = $envelope->withoutAll($class)->with(...$stored->all($class));
         }
@@ -281,7 +301,7 @@ final class Transport implements
      */
     private function canRebuild(Envelope $envelope, Envelope $stored): bool
     {
-        $encode = fn(Envelope $whole) => $this->serializer->encode(
+        $withoutAttemptStamps = fn(Envelope $whole) => $this->serializer->encode(
             array_reduce(
                 self::ATTEMPT_STAMPS,
                 static fn(Envelope $rest, string $class) => $rest->withoutAll($class),
@@ -289,17 +309,27 @@ final class Transport implements
             ),
         );
 
-        return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES &&
-            !array_diff(self::succeededHandlers($stored), self::succeededHandlers($envelope)) &&
-            $encode($envelope) === $encode($stored);
+        // HandledStamps are rebuilt from the progress note, which has a size limit and cannot remove a stored stamp.
+        $noteFits = strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES;
+        $removedHandlers = array_diff(self::succeededHandlers($stored), self::succeededHandlers($envelope));
+
+        return $noteFits && !$removedHandlers && $withoutAttemptStamps($envelope) === $withoutAttemptStamps($stored);
     }
 
-    /** @internal Returns the progress note that lists the handlers that have succeeded. */
+    /**
+     * Returns the progress note, with the last exception's code and the handlers that later attempts skip:
+     *
+     *     Error code: 503
+     *     Handled by:
+     *     App\Handler\SendInvoice::__invoke
+     *
+     * @internal
+     */
     public static function noteOf(Envelope $envelope): string
     {
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
         $stamp = $envelope->last(JobStamp::class);
-        // Later runs must not skip a handler that has given up, or whose steps may still have to be undone.
+        // A handler that uses steps must run again if it has called Steps::fail(), or if its undos may still be needed.
         $unfinished = $stamp?->hasUndos || $stamp?->failedWith ? [(string) $stamp->stepHandler] : [];
         $handlers = array_diff(self::succeededHandlers($envelope), $unfinished);
 
@@ -373,17 +403,25 @@ final class Transport implements
             return null;
         }
 
-        // `fence` counts all deliveries of the job, and `deliveries` those since it was last requeued as a dead job.
-        // A requeued message gets all of its retries again.
-        $requeued = $job->fence > $job->deliveries;
+        // `fence` counts all deliveries of the job. A first delivery has no earlier attempts to look up.
         $info = $job->fence > 1 ? $this->info($job->id) : null;
         $stamp->abort = $this->unreportedAbort($job, $info);
+        $envelope = self::withRetryStamps($envelope, $job, $info, $stamp->abort);
+
+        return self::withHandledStamps($envelope, $info->progress['note'] ?? '');
+    }
+
+    /** Adds the retry count and the last error, as Messenger would have done when sending the message for a retry. */
+    private static function withRetryStamps(Envelope $envelope, Job $job, ?JobInfo $info, ?\Throwable $abort): Envelope
+    {
         // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it.
-        $retries = $job->failures - ($stamp->abort instanceof AttemptAbortedException ? 1 : 0);
-        if ($requeued || $retries) {
-            $envelope = $envelope->with(
-                new RedeliveryStamp($retries + ($requeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope))),
-            );
+        $retries = $job->failures - ($abort instanceof AttemptAbortedException ? 1 : 0);
+        // Requeuing a dead job resets `deliveries` and `failures`, but not `fence`. The message then gets all of its
+        // retries again, so the count in its stored envelope is ignored.
+        $wasRequeued = $job->fence > $job->deliveries;
+        if ($wasRequeued || $retries) {
+            $storedRetries = $wasRequeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope);
+            $envelope = $envelope->with(new RedeliveryStamp($retries + $storedRetries));
         }
         $error = $info?->lastError;
         if ($retries && $error) {
@@ -392,8 +430,14 @@ final class Transport implements
             );
         }
 
-        // Messenger skips the handlers that have a HandledStamp. The note has their names after a heading.
-        $handlers = array_slice(explode("\n", (string) strstr($info->progress['note'] ?? '', self::HANDLED_BY)), 1);
+        return $envelope;
+    }
+
+    /** Adds a HandledStamp for each handler in the progress note (see noteOf()), which makes Messenger skip it. */
+    private static function withHandledStamps(Envelope $envelope, string $note): Envelope
+    {
+        $headingAndHandlers = explode("\n", (string) strstr($note, self::HANDLED_BY));
+        $handlers = array_slice($headingAndHandlers, 1);
 
         return $envelope->with(
             ...array_map(
@@ -420,7 +464,8 @@ final class Transport implements
             );
         }
         $class = $info->lastError['class'] ?? null;
-        // Reporting an abort replaces the job's last error but adds no history entry, so the two differ afterwards.
+        // The delivery that reports an abort adds no history entry, so the history still ends with the abort. It does
+        // replace the job's last error, however. If the two classes differ, Messenger has already seen this abort.
         $wasReported = $class !== ($last['class'] ?? null);
         $message = match (true) {
             $job->failures === 0, $wasReported => null,
@@ -443,17 +488,29 @@ final class Transport implements
     {
         $stamp = self::stampOf($envelope);
         $failure = self::causeOf($stamp->failure);
-        $this->settle(
-            $stamp,
-            fn() => match (true) {
-                // A failed message that is not reserved stays where it is.
-                $failure !== null => $stamp->job?->fail($failure, undo: false),
-                $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
-                $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
-                $stamp->dead => $this->store->forget($stamp->id),
-                default => $this->removeWaiting($stamp->id),
-            },
-        );
+        $this->settle($stamp, function () use ($stamp, $envelope, $failure): void {
+            if ($stamp->job !== null) {
+                self::finishReserved($stamp, $stamp->job, $envelope, $failure);
+            } elseif ($failure !== null) {
+                return; // A failed message that is not reserved stays where it is.
+            } elseif ($stamp->dead) {
+                $this->store->forget($stamp->id);
+            } else {
+                $this->removeWaiting($stamp->id);
+            }
+        });
+    }
+
+    private static function finishReserved(JobStamp $stamp, Job $job, Envelope $envelope, ?\Throwable $failure): void
+    {
+        if ($failure !== null) {
+            $job->fail($failure, undo: false);
+        } elseif ($job->flowId !== null) {
+            self::finishChild($stamp, $job, $envelope);
+        } else {
+            // A failed message can be deleted too, for example after it was copied to a failure transport.
+            $job->delete(self::causeOf($stamp->error));
+        }
     }
 
     /** Deletes a job that this process has not reserved. It cancels the job first, in case a worker has taken it. */
@@ -487,7 +544,7 @@ final class Transport implements
             if ($stamp->error !== null) {
                 $job->fail(self::causeOf($stamp->error) ?? $stamp->error, undo: false);
             } elseif ($stamp->inPool) {
-                $job->delete(); // The pool takes the result from the stamp.
+                $job->delete(); // jobqueue:work stores $stamp->result itself.
             } else {
                 $job->done($stamp->result);
             }
@@ -511,7 +568,10 @@ final class Transport implements
         $this->settle($stamp, static fn() => $stamp->job?->release($delay, $error));
     }
 
-    /** @internal Settles a suspended or throttled job. Its next run skips the handlers that have a HandledStamp. */
+    /**
+     * @internal Releases a job whose handler has to wait, for example for a child or a rate limit ($throttled).
+     *     The next run skips the handlers that have a HandledStamp.
+     */
     public function suspend(JobStamp $stamp, Envelope $envelope, ?Throttled $throttled): void
     {
         $this->settle($stamp, static function () use ($stamp, $envelope, $throttled): void {
@@ -554,6 +614,7 @@ final class Transport implements
         }
         $stats = $this->stats();
 
+        // A blocked job is due, and only waits for a limit.
         return $stats->ready + $stats->blocked;
     }
 
@@ -651,7 +712,7 @@ final class Transport implements
             );
         }
 
-        unset($payload['$arguments']);
+        unset($payload['$arguments']); // This entry serves only to display and find the job.
         /** @var array{body: string, headers?: array<string, string>} $payload */
         $envelope = $this->serializer->decode($payload);
         // Since Symfony 8.1, a serializer returns its error as the message instead of throwing it. But an error with a
@@ -660,12 +721,7 @@ final class Transport implements
         if ($error instanceof MessageDecodingFailedException && !$envelope->last(RedeliveryStamp::class)) {
             throw $error;
         }
-        // A rerun is a new job with the payload of a finished one, and must not inherit the stamps of that job's
-        // attempts. Once reviseIfChanged() has stored the envelope with the rerun's id, the stamps are its own.
-        if (
-            isset($job->context['$rerun_of']) &&
-            $envelope->last(TransportMessageIdStamp::class)?->getId() !== $job->id
-        ) {
+        if (self::hasStampsOfEarlierJob($job, $envelope)) {
             foreach ([ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class] as $class) {
                 $envelope = $envelope->withoutAll($class);
             }
@@ -675,8 +731,18 @@ final class Transport implements
     }
 
     /**
+     * An operator can rerun a finished job, which pushes a new job with the same payload. That payload may still have
+     * the stamps of the old job's attempts, until reviseIfChanged() stores an envelope with the new job's id.
+     */
+    private static function hasStampsOfEarlierJob(Job|JobInfo $job, Envelope $envelope): bool
+    {
+        return isset($job->context['$rerun_of']) &&
+            $envelope->last(TransportMessageIdStamp::class)?->getId() !== $job->id;
+    }
+
+    /**
      * Stores the job's outcome by calling $operation, unless it is settled already. If the store is down, this keeps
-     * trying for as long as the lease lasts, because giving up would run the message again.
+     * trying for as long as the job stays reserved, because giving up would run the message again.
      */
     private function settle(JobStamp $stamp, \Closure $operation): void
     {

@@ -13,6 +13,10 @@
  * The key, job name and dependencies of a member come from the "outline", the table of contents of
  * a chain or graph. orchestration/flows/format.h defines these records.
  *
+ * A member that has a job is in that job's state. The states of the others are "waiting" (not
+ * enqueued yet), "done", "skipped" (will never run), "deleted" (failed, and its dead job is gone)
+ * and "unreadable" (a record is damaged).
+ *
  * A member has two numbers. Its position (0, 1, 2, ...) is its place in the list. Its index
  * identifies its records, and is in a separate range if the member was added to a running flow.
  */
@@ -35,7 +39,7 @@ struct jobq_flow_members {
 typedef struct {
     jobq__txn txn;                     /* caches the records that were read, and records errors */
     const jobq__flow_summary *summary; /* the state and counters of the flow */
-    const char *state;                 /* the state to list, or NULL for all */
+    const char *wanted_state;          /* the state to list, or NULL for all */
     jobq_flow_members *out;
 } listing;
 
@@ -70,7 +74,8 @@ static const char *copy_key(listing *list, int64_t index, jobq_slice key)
     return copy_temporary(list, key.p ? key : jobq__member_default_key(&list->txn, index));
 }
 
-static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+static void set_queue_and_job_id(listing *list, jobq_flow_member *member, int64_t index,
+                                 jobq_slice queue)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
 
@@ -79,10 +84,10 @@ static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jo
     member->job_id = copy_temporary(list, jobq__slice_text(id));
 }
 
-/* Fills in what the outline says about the member. */
-static void describe_member(listing *list, jobq_flow_member *member, int64_t index)
+/* Fills in the member's key, name and queue, and the keys of the members that it runs `after`. */
+static void fill_from_outline(listing *list, jobq_flow_member *member, int64_t index,
+                              jobq__outline_entry entry)
 {
-    const jobq__outline_entry entry = read_outline(list, index);
     const size_t count = entry.dependencies.n / sizeof(int64_t);
     const char **after = jobq__txn_alloc(&list->txn, count * sizeof(*after));
     jobq__decoder dependencies = jobq__decoder_of(entry.dependencies);
@@ -94,13 +99,12 @@ static void describe_member(listing *list, jobq_flow_member *member, int64_t ind
 
         after[i] = copy_key(list, dependency, read_outline(list, dependency).key);
     }
-    member->state = entry.is_damaged ? "unreadable" : NULL;
     member->after = after;
     member->after_count = count;
     member->key = copy_key(list, index, entry.key);
     member->name = copy_temporary(list, entry.name);
     if (entry.queue.p)
-        set_queue(list, member, index, entry.queue);
+        set_queue_and_job_id(list, member, index, entry.queue);
 }
 
 /* Looks for the member's job in `queue`. If it is there, this copies its state, name, error, queue
@@ -122,7 +126,7 @@ static bool fill_from_job_in(listing *list, jobq_flow_member *member, int64_t in
         member->state = jobq_state_name((jobq_state)batch.first->state);
         member->name = copy_temporary(list, batch.first->name);
         member->error = copy_temporary(list, jobq__failure_text(&list->txn, batch.first));
-        set_queue(list, member, index, queue);
+        set_queue_and_job_id(list, member, index, queue);
     } else if (rc != JOBQ_ENOTFOUND) {
         jobq__txn_fail(&list->txn, rc);
     }
@@ -130,7 +134,7 @@ static bool fill_from_job_in(listing *list, jobq_flow_member *member, int64_t in
     return is_found;
 }
 
-/* Like fill_from_job_in, but tries each queue of the flow if that of the member is unknown. */
+/* Like fill_from_job_in, but tries each queue of the flow if the member's queue is unknown. */
 static bool fill_from_job(listing *list, jobq_flow_member *member, int64_t index)
 {
     jobq_slice queues = list->summary->queues, queue;
@@ -143,11 +147,14 @@ static bool fill_from_job(listing *list, jobq_flow_member *member, int64_t index
     return false;
 }
 
-/* Decides whether a member that has no job, result or node was ever enqueued, and so must be done.
+/* A member without a job, result or node has either succeeded or never been enqueued. This tells
+ * the two cases apart.
  *
- * A batch stores no empty results, but it enqueues its members in order, so the count tells. In a
- * chain or graph that is fully stored ("sealed") and unfinished, such a member has just ended, and
- * its result is about to be stored. */
+ * - A batch stores no result for a job that returned nothing. It enqueues its members in order,
+ *   however, and `started` counts them.
+ * - In a chain or graph, a member lacks all three records between the end of its job and the
+ *   storing of its result. That is the explanation if the flow's creator has stored all members
+ *   (is_sealed) and the flow has not finished. */
 static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 {
     if (summary->kind == JOBQ_FLOW_BATCH)
@@ -163,18 +170,48 @@ static jobq_slice result_key(listing *list, const jobq_flow_member *member, int6
 
 static bool selects_failures(const listing *list)
 {
-    return list->state && (strcmp(list->state, "dead") == 0 || strcmp(list->state, "deleted") == 0);
+    return list->wanted_state &&
+           (strcmp(list->wanted_state, "dead") == 0 || strcmp(list->wanted_state, "deleted") == 0);
 }
 
-/* Returns "unreadable" or "skipped" if the member's records say so. Otherwise returns NULL, and the
- * caller must work out the state. */
-static const char *state_without_job(jobq_slice result, jobq__node node)
+/* Whether the stored result is this marker instead of a job's return value. */
+static bool is_marker(jobq_slice result, const char *marker)
 {
-    if (node.is_damaged || jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
-        return "unreadable";
-    if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)))
-        return "skipped";
-    return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
+    return jobq__slice_equal(result, jobq__slice_text(marker));
+}
+
+/* For a member that is neither skipped nor unreadable. */
+static bool has_succeeded(jobq_slice result)
+{
+    return result.p && !is_marker(result, JOBQ__RESULT_OF_FAILED);
+}
+
+static bool awaits_enqueue(jobq__node node)
+{
+    return node.push.n > 0;
+}
+
+/* Whether looking up the member's job can add anything. After a success, the job is needed only to
+ * learn the queue, which a member without an outline lacks. */
+static bool needs_job(const jobq_flow_member *member, jobq_slice result, jobq__node node)
+{
+    if (awaits_enqueue(node))
+        return false;
+    if (has_succeeded(result))
+        return member->queue == NULL;
+    return true;
+}
+
+static const char *state_without_job(const jobq__flow_summary *summary, int64_t position,
+                                     jobq_slice result, jobq__node node)
+{
+    if (is_marker(result, JOBQ__RESULT_OF_FAILED))
+        return "deleted";
+    if (has_succeeded(result))
+        return "done";
+    if (!awaits_enqueue(node) && was_enqueued(summary, position))
+        return "done";
+    return summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
 }
 
 static void read_name_and_run_time(listing *list, jobq_flow_member *member, jobq_slice result)
@@ -188,35 +225,37 @@ static void read_name_and_run_time(listing *list, jobq_flow_member *member, jobq
     member->run_ms = stored.run_ms;
 }
 
-/* Sets the state of the member. It may stay NULL if the member is not going to be listed. */
-static void read_state(listing *list, jobq_flow_member *member)
+/* Sets the member's state, and the details that its result or job provides. In a listing of only
+ * failed members, the jobs of the others are not looked up, and their state may stay NULL. */
+static void fill_state_and_details(listing *list, jobq_flow_member *member, bool is_outline_damaged)
 {
-    const int64_t position = member->position;
     const jobq__flow_summary *summary = list->summary;
-    const int64_t index = jobq__member_index_at(summary, position);
+    const int64_t index = jobq__member_index_at(summary, member->position);
     const jobq_slice result = jobq__member_result_get(&list->txn, result_key(list, member, index));
-    const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
-    const bool is_done = result.p && !has_failed;
     const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
-    const bool awaits_enqueue = node.push.n > 0;
-    /* The job of a done member is needed only for its queue and id. */
-    const bool needs_job = !awaits_enqueue && !(is_done && member->queue);
 
     read_name_and_run_time(list, member, result);
-    if (!member->state)
-        member->state = state_without_job(result, node);
-    if (member->state || (selects_failures(list) && !has_failed))
+    if (is_outline_damaged || node.is_damaged || is_marker(result, JOBQ__RESULT_UNREADABLE)) {
+        member->state = "unreadable";
         return;
-    if (needs_job && fill_from_job(list, member, index))
+    }
+    if (is_marker(result, JOBQ__RESULT_OF_ERASED) || is_marker(result, JOBQ__RESULT_OF_SKIPPED)) {
+        member->state = "skipped";
+        return;
+    }
+    if (selects_failures(list) && !is_marker(result, JOBQ__RESULT_OF_FAILED))
         return;
 
-    /* A failed member whose dead job still exists was found above. */
-    if (has_failed)
-        member->state = "deleted";
-    else if (is_done || (!awaits_enqueue && was_enqueued(summary, position)))
-        member->state = "done";
-    else
-        member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
+    if (needs_job(member, result, node) && fill_from_job(list, member, index))
+        return;
+    member->state = state_without_job(summary, member->position, result, node);
+}
+
+static bool is_wanted(const listing *list, const jobq_flow_member *member)
+{
+    if (!member->state)
+        return false;
+    return !list->wanted_state || strcmp(member->state, list->wanted_state) == 0;
 }
 
 /* Adds the member to the output, with copies of its strings that outlive the transaction. */
@@ -239,15 +278,21 @@ static void append_member(listing *list, jobq_flow_member member)
     list->out->items[list->out->count++] = member;
 }
 
-/* Examines `count` members. Their results and nodes are read in one round trip. */
+/* Examines `count` members, and appends the wanted ones to the output. Their results and nodes are
+ * read in one round trip. */
 static void read_members(listing *list, int64_t first_position, size_t count)
 {
     jobq_flow_member members[JOBQ__OUTLINE_PAGE] = {0};
+    bool is_outline_damaged[JOBQ__OUTLINE_PAGE] = {false};
 
     for (size_t i = 0; i < count; i++) {
-        members[i].position = first_position + (int64_t)i;
-        describe_member(list, &members[i],
-                        jobq__member_index_at(list->summary, members[i].position));
+        const int64_t position = first_position + (int64_t)i;
+        const int64_t index = jobq__member_index_at(list->summary, position);
+        const jobq__outline_entry entry = read_outline(list, index);
+
+        members[i].position = position;
+        fill_from_outline(list, &members[i], index, entry);
+        is_outline_damaged[i] = entry.is_damaged;
     }
     for (size_t i = 0; i < count; i++) {
         const int64_t index = jobq__member_index_at(list->summary, members[i].position);
@@ -256,29 +301,30 @@ static void read_members(listing *list, int64_t first_position, size_t count)
         jobq__txn_prefetch(&list->txn, jobq__member_node_key(&list->txn, list->summary->id, index));
     }
     for (size_t i = 0; i < count && list->out->count < list->out->limit; i++) {
-        read_state(list, &members[i]);
-        if (members[i].state && (!list->state || strcmp(members[i].state, list->state) == 0))
+        fill_state_and_details(list, &members[i], is_outline_damaged[i]);
+        if (is_wanted(list, &members[i]))
             append_member(list, members[i]);
     }
 }
 
-/* Fills list->out with the matching members after the position `after`. Results and nodes can be
+/* Fills list->out with the matching members after the position `cursor`. Results and nodes can be
  * large, so it reads them in groups and frees each group's transaction before the next. */
-static int read_page(jobq__txn *flow_txn, listing *list, int64_t after)
+static int read_page(jobq__txn *flow_txn, listing *list, int64_t cursor)
 {
     const int64_t last = list->summary->created + list->summary->added - 1;
     int rc = 0;
 
     if (selects_failures(list) && list->summary->failed == 0)
         return 0;
-    while (after < last && list->out->count < list->out->limit && rc == 0) {
-        const int64_t count = last - after < JOBQ__OUTLINE_PAGE ? last - after : JOBQ__OUTLINE_PAGE;
+    while (cursor < last && list->out->count < list->out->limit && rc == 0) {
+        const int64_t count =
+            last - cursor < JOBQ__OUTLINE_PAGE ? last - cursor : JOBQ__OUTLINE_PAGE;
 
         jobq__txn_init(&list->txn, flow_txn->store, flow_txn->queue);
-        read_members(list, after + 1, (size_t)count);
+        read_members(list, cursor + 1, (size_t)count);
         rc = list->txn.error;
         jobq__txn_free(&list->txn);
-        after += count;
+        cursor += count;
     }
     return rc;
 }
@@ -332,7 +378,7 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
     rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary);
     if (rc == 0) {
-        listing list = {.summary = &summary, .state = state, .out = members};
+        listing list = {.summary = &summary, .wanted_state = state, .out = members};
 
         rc = read_page(&txn, &list, after);
     }

@@ -5,18 +5,9 @@
  * SQL_* macros are generated from sql/queries/. Unless stated otherwise, a function returns 0 or a
  * negative error code.
  *
- * Terms:
- * - Exchange: the call that settles a worker's finished jobs (stores their outcomes) and reserves
- *   new ones.
- * - Rescued job: one that became ready again because its worker's lease expired.
- * - Successor: a job that waits for another job, the owner, to release their unique key.
- * - Attachments: named values stored with a job, such as its saved progress.
- * - Control version: a counter of pauses, restarts and cancel requests.
- * - Coordinator: the code that applies limits, fires schedules and advances batches and chains
- *   (doc/internals/coordination.md). Workers take turns to run it, and one run is a round.
- * - Journal: the table of job events that the coordinator reads.
- * - Admission: the coordinator's permission to run a job that has a group, such as a tenant. Until
- *   it has one, the job is blocked.
+ * A worker's main call is the "exchange", which settles its finished jobs (stores their outcomes)
+ * and reserves new ones. Workers also take turns to run the "coordinator", which applies limits,
+ * fires schedules and advances batches and chains (doc/internals/coordination.md).
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -29,7 +20,8 @@
 #include "util/error.h"
 
 enum { MYSQL_MAX_BATCH = 1024 };
-/* The number of the coordinator's keys in one statement, which thus stays below 256 KiB. */
+/* The coordinator keeps its state in a key-value table. A statement names at most this many keys,
+ * and thus stays below 256 KiB. */
 enum { MYSQL_KEYS_PER_QUERY = 256 };
 
 typedef struct {
@@ -48,18 +40,19 @@ struct mysql_store {
     MYSQL *db; /* NULL: not connected */
     mysql_statement *statements;
     int64_t last_used_us;
-    int64_t max_packet;         /* the server's max_allowed_packet */
-    int64_t server_start_ms;    /* on the server's clock; 0 = not read yet */
-    int64_t server_id;          /* distinguishes servers behind the same address */
-    int64_t session;            /* CONNECTION_ID(); 0 = unknown */
-    jobq__schema schema;        /* valid if schema_is_cached */
-    bool schema_is_cached;      /* on this connection */
-    bool no_wait;               /* statements fail instead of waiting for a row lock */
-    bool supports_compound;     /* compound statements (BEGIN ... END) */
-    bool supports_bulk;         /* bulk execution (client/bulk.c) */
-    bool hit_snapshot_conflict; /* the next connection disables innodb_snapshot_isolation */
-    bool has_routines;          /* the stored procedures exist */
-    bool use_push_function;     /* valid if has_routines is set; see tx_statement.c */
+    int64_t max_packet;      /* the server's max_allowed_packet */
+    int64_t server_start_ms; /* on the server's clock; 0 = not read yet */
+    int64_t server_id;       /* distinguishes servers behind the same address */
+    int64_t session;         /* CONNECTION_ID(); 0 = unknown */
+    jobq__schema schema;     /* valid if schema_is_cached */
+    bool schema_is_cached;   /* the schema version was read on this connection */
+    bool no_wait;            /* statements fail instead of waiting for a row lock */
+    bool supports_compound;  /* compound statements (BEGIN ... END) */
+    bool supports_bulk;      /* bulk execution (client/bulk.c) */
+    bool has_routines;       /* the stored procedures exist */
+    bool use_push_function;  /* applications can push with a stored function instead of CALL */
+    /* innodb_snapshot_isolation has made a statement fail, so the next connection turns it off. */
+    bool hit_snapshot_conflict;
     struct {
         int64_t session; /* 0 = none */
         int64_t server_id, server_start_ms;
@@ -82,25 +75,27 @@ struct mysql_store {
 
     /* Reserving and polling. */
     size_t reserved_count;    /* by the last exchange */
-    bool contended;           /* the last exchange reserved nothing, but jobs were ready or due */
+    bool contended;           /* the last exchange met jobs that others had locked */
     int64_t poll_interval_ms; /* grows while idle */
     int64_t last_active_us;   /* when an exchange last settled or reserved a job */
     struct {
-        int64_t at_us; /* 0 = jobs may be ready */
-        uint64_t queues_hash;
-        int64_t due_in_ms, control_version;
-    } found_empty; /* set if the last exchange found no ready jobs */
+        int64_t at_us;                      /* 0 = jobs may be ready */
+        uint64_t queues_hash;               /* identifies the queues that were empty */
+        int64_t due_in_ms, control_version; /* as in mysql_poll */
+    } found_empty; /* the last exchange found no ready jobs, so a wait can skip its first poll */
 
+    /* Which queues have a capacity, a maximum number of jobs. The database has a version number for
+     * the capacities, and the INSERT of a push fails if the cached version is out of date. */
     struct {
         jobq__buf queues;     /* a mysql_queue for each queue that has a capacity, sorted by name */
-        int64_t version;      /* the capacity version when the cache was loaded */
+        int64_t version;      /* as read when the cache was loaded */
         int64_t validated_us; /* when a push last validated the cache */
     } capacity_cache;
-    int64_t last_repair_us; /* when maintenance last looked for jobs without an owner */
+    int64_t last_repair_us; /* when maintenance last looked for orphaned jobs (maintain.c) */
     int64_t compact_at_ms;  /* monotonic; when jobq__mysql_compact_all_deltas is next due */
 };
 
-/* Matches the `increment` fragment in SQL. */
+/* Increments a job's counter without overflow, exactly as the queries do. */
 static inline int64_t saturating_increment(int64_t value)
 {
     return value < INT64_MAX ? value + 1 : value;
@@ -115,8 +110,10 @@ enum { MYSQL_SERVER_IDLE_S = 300 };
 /* Connects, unless the current connection is still usable. */
 int jobq__mysql_connect(mysql_store *store);
 void jobq__mysql_disconnect(mysql_store *store);
+/* Returns how many seconds a statement may wait for a row lock. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
+/* The flags of jobq__mysql_run_operation. */
 enum {
     MYSQL_AUTOCOMMIT = 0,         /* no flags */
     MYSQL_ANY_SCHEMA = 1,         /* the tables may be absent or of another version */
@@ -133,7 +130,7 @@ int jobq__mysql_run_operation(mysql_store *store, int flags,
 /* An operation that consists of one query. `read` is NULL if the query has no result. */
 int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const mysql_arg *args,
                                     int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out);
-/* Allows another read_timeout, for operations that execute many statements. */
+/* Moves the deadline to read_timeout from now, for operations that execute many statements. */
 void jobq__mysql_restart_deadline(mysql_store *store);
 int jobq__mysql_begin(mysql_store *store); /* does nothing if a transaction is open */
 /* Starts a transaction that the server rolls back if this process is silent for a few seconds. Use
@@ -143,7 +140,7 @@ int jobq__mysql_commit(mysql_store *store); /* writes the pending journal entrie
 void jobq__mysql_roll_back(mysql_store *store);
 
 int jobq__mysql_check_server_version(const char *version);
-int jobq__mysql_load_server_start(mysql_store *store);
+int jobq__mysql_load_server_start(mysql_store *store); /* sets store->server_start_ms */
 /* A connection that is dropped during a statement is recorded. The next connection kills that
  * session first, so that the old statement cannot take effect later. */
 void jobq__mysql_remember_broken_session(mysql_store *store);
@@ -174,12 +171,15 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 int jobq__mysql_handle_insert_error(mysql_store *store, int error);
 /* Returns the size of the largest job that a server with this max_allowed_packet can store. */
 int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
-/* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. An expired job with
- * that id is deleted. */
+/* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. If the id belongs to a
+ * finished job whose retention has ended, deletes that job instead. */
 int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
 /* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
  * current transaction. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
+
+/* One job at a time owns a unique key. A push can replace that owner, as in debouncing. If the
+ * owner is already running, the new job becomes its "successor", and waits for the key. */
 
 /* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
  * the key is free. `has_capacity` says whether the queue can take another job. */
@@ -190,19 +190,25 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
 /* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
 void jobq__mysql_repair_successors(mysql_store *store);
 
+/* Counting a queue for every push would be slow. A push to a queue with a capacity therefore
+ * inserts a "size delta", a row with the number of jobs that it has added. The last count plus the
+ * deltas is an estimate of the queue's size. Compaction replaces the deltas by a new count. */
+
 /* The unused capacity of a queue during one push. */
 typedef struct {
     jobq_slice queue;
     int64_t remaining;
     int64_t added;         /* jobs added by this push */
-    bool needs_compaction; /* the queue's size deltas (capacity.c) should be compacted */
+    bool needs_compaction; /* the queue's size deltas should be compacted */
 } mysql_quota;
+
 typedef struct {
     jobq_push *items;
     size_t count;
     bool fail_if_oversized; /* an oversized job is an error, and not just that item's result */
-    /* Look up each unique key before the INSERT, and report a conflict at once. The INSERT would
-     * wait for an application's transaction that is completing the key's owner. */
+    /* Look up each unique key before the INSERT, and report a conflict at once. Otherwise, if an
+     * application has completed the key's owner in a transaction that is still open, the INSERT
+     * waits for that transaction. */
     bool check_keys_first;
     mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
     size_t quota_count;
@@ -218,27 +224,34 @@ int jobq__mysql_load_capacities(mysql_store *store);
 void jobq__mysql_clear_capacities(mysql_store *store);
 /* Sets quota->remaining. Counts the queue's jobs if the estimate is less than `needed`. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
-/* Inserts a size delta, a row that says how many jobs a push has added to a queue. Must run in the
- * transaction that inserts the jobs. */
+/* Must run in the transaction that inserts the jobs. */
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
-/* These replace the size deltas by a new count of the queue, in operations of their own. That is
- * only an optimization, so errors are ignored. */
+/* These run as operations of their own. Compaction is an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
 /* ---- attachments.c --------------------------------------------------------------------------- */
 
-/* Deletes the attachments of a job that remains. The current transaction must have locked it. */
+/* Deletes the named values that are stored with a job, such as the results of its steps, and keeps
+ * the job. The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
 /* ---- lanes.c --------------------------------------------------------------------------------- */
 
-/* Moves jobs between the waiting lines (lanes) of their groups, in the current transaction. Skips
- * jobs that are locked or have changed. */
+/* Jobs that wait for different limits are kept in separate waiting lines, called lanes. This moves
+ * jobs between lanes in the current transaction, and skips those that are locked or changed. */
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
 /* ---- journal.c ------------------------------------------------------------------------------- */
+
+/* The journal is a table of job events, from which the coordinator learns what has happened. Each
+ * entry is written in the same transaction as the change that it reports.
+ *
+ * For example, a job is pushed for a group, such as a tenant, that has a concurrency limit. The job
+ * is "blocked" at first, and an entry reports its "arrival". When the limit allows, the coordinator
+ * "admits" the job, which makes it ready. When the job ends, another entry reports the end of its
+ * admission, so that the coordinator can admit the next job. */
 
 /* What the journal needs to know about a job. The slices are in store->scratch. */
 typedef struct {
@@ -246,15 +259,15 @@ typedef struct {
     uint8_t admission; /* JOBQ_ADMISSION_*: how the job counts against limits */
     bool journaled;    /* its end must be reported, for example to its batch */
 } mysql_journal_job;
-/* Reads the fragment journal_columns, which starts at the column `first`. */
+/* Fills *out from a query that selects {journal_columns}, starting at the column `first`. */
 int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
                                  mysql_journal_job *out);
 
 /* These add entries to the current transaction. The slices must stay valid until its commit, which
  * also reports a failed allocation. The job's row must be locked. */
 void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry);
-/* `change` has the job's new admission flags and any event, reason and data. Adds nothing if the
- * coordinator does not need to know about the change. Updates job->admission. */
+/* Reports change.event, such as the job's end, if the job is `journaled`. Reports
+ * change.new_admission if it differs from job->admission, and then updates that field. */
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change);
 /* Reports that the job no longer counts against the limits of its group. */
@@ -264,8 +277,8 @@ void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slic
                                  jobq_slice id);
 /* Reports that a job is due. If it has a group, it loses its admission and becomes blocked. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
-/* Reports the arrival of those jobs that are blocked now. This costs a query, and is for changes
- * whose outcome depends on the server's clock. */
+/* Queries which of the jobs are blocked, and reports their arrival. Use it if only the server's
+ * clock decides whether a job has become blocked or is still delayed. */
 int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, size_t count);
 /* These lock the jobs and report what the caller is about to do: make due jobs available, or delete
  * dead jobs whose retention has ended. */
@@ -275,11 +288,11 @@ int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t
 /* Whether the current transaction has entries for the queue that are not flushed (inserted) yet. */
 bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_flush_journal(mysql_store *store);
-/* These read entries for a round, and delete those that the round has processed. */
+/* These read entries for the coordinator, and delete the entries that it has processed. */
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request);
 int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit);
-/* Fails an operation in such a way that it is repeated, because data that it was reading has been
- * deleted. */
+/* Returns an error that makes jobq__mysql_run_operation start again. A read that takes several
+ * queries calls this if another process has deleted rows between them. */
 int jobq__mysql_fail_and_retry_read(mysql_store *store);
 
 /* ---- status.c, lease.c, history.c, wait.c ---------------------------------------------------- */
@@ -289,36 +302,40 @@ typedef struct {
     int64_t now_ms;
     int64_t worker;            /* key of the worker's record, 0 = none */
     bool lease_valid;          /* the worker's lease has not expired */
-    bool any_rescued;          /* rescued jobs are waiting */
+    bool any_rescued;          /* jobs of a worker whose lease expired are ready again */
     bool any_ready;            /* in the requested queues */
     bool ready_checked;        /* any_ready is valid */
     int64_t next_due;          /* earliest due or expiry time of a job; 0 = none */
     int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
-    int64_t control_version;
+    int64_t control_version;   /* a counter of pauses, restarts and cancel requests */
 } mysql_status;
-/* Uses the exchange's worker and queues, and also fills in exchange->status. */
+/* Fills *out for the exchange's worker and queues. Also fills the array exchange->status, if there
+ * is one, which says for each queue when the coordinator has work there. */
 int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out);
-/* Reads the status and exchange->status from a result that is at its first row. The status starts
- * at the column `first`. */
+/* Does the same from the result of a query that the caller has run. `rows` must be at its first
+ * row, in which the status starts at the column `first`. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out);
 /* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
  * that a join with it still has a row. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out);
-/* Sets the parameter :queue_list, to NULL if the exchange does not ask for exchange->status. */
+/* Formats the exchange's queues in that way. The list is NULL if exchange->status is not wanted. */
 int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
                                   jobq_slice *list_out);
 
+/* What an idle worker learns from one poll of its queues. */
 typedef struct {
-    bool any_ready, any_needs_round;
-    int64_t due_in_ms; /* of the next delayed job, -1 = none */
-    int64_t control_version;
+    bool any_ready;
+    bool any_needs_round;    /* the coordinator has work in one of the queues */
+    int64_t due_in_ms;       /* of the next delayed job, -1 = none */
+    int64_t control_version; /* as in mysql_status */
 } mysql_poll;
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out);
-/* watch.c: sets the output of `context`, a jobq_watch. */
+/* Finds out which of very many queues have work (watch.c). `context` is a jobq_watch, which has the
+ * names and receives the answer. */
 int jobq__mysql_find_work(mysql_store *store, void *context);
 
 /* Makes the status say that the coordinator has work now. */
@@ -331,8 +348,8 @@ static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status);
 
-/* Replaces *history by a copy in store->scratch that ends with `entry`. Without an entry, *history
- * becomes absent, which the queries treat as unchanged. */
+/* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
+ * store->scratch. Without an entry, *history becomes NULL, which the queries treat as unchanged. */
 int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry);
 int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
                              jobq_record *job);

@@ -32,8 +32,8 @@ typedef struct {
     /* "NAME=VALUE", each 1 to 128 bytes: the job's argument NAME (see jobq_info_arguments) is
      * exactly VALUE, or is a list that contains it. "42" matches both the number and the string. */
     const char *arg;
-    const char *reason; /* why the job is dead, or "any" */
-    const char *key;    /* the jobq_info_failure_key of a dead job */
+    const char *reason; /* why the job is dead, such as "cancelled", or "any" */
+    const char *key;    /* the failure key of a dead job (jobq_info_failure_key) */
     /* Up to 256 bytes that occur as whole words in anything that is stored with the job, except for
      * the payload's sensitive entries. An email address is one word, and the case of ASCII letters
      * is ignored. Rule F8 in doc/reference/behaviour.md has the details. */
@@ -45,15 +45,17 @@ typedef struct {
      * includes HOST:PID, or to its last six or more characters. */
     const char *worker;
     int64_t larger_than; /* the payload has more bytes than this */
-    bool hide_payloads;  /* search only the id, name, group, tags, key, workers and error class */
+    /* For users who may not see payloads: `search` covers only the job's id, name, group, tags,
+     * unique key, workers and error class. */
+    bool hide_payloads;
 } jobq_filter;
 
 #define JOBQ_FAILURE_KEY_SIZE 17
 /* Computes the key by which similar failures are grouped, as 16 hexadecimal digits. Dead jobs have
  * the same key if their display name, error class and error message are the same. Words that
  * contain a digit are ignored in the message, because they are usually ids. The exception is a
- * three-digit number after "HTTP", "status", "code" or "error". A job without an error contributes
- * its reason instead. @since 0.1 */
+ * three-digit number after "HTTP", "status", "code" or "error". If a job has no error, the reason
+ * for its death is used instead. @since 0.1 */
 JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE]);
 /* Whether the job waits after a failed attempt, as the state "retrying" selects it. @since 0.1 */
 JOBQ_API bool jobq_info_is_retrying(const jobq_info *job);
@@ -73,8 +75,9 @@ typedef struct {
     /* Where to continue: the `next` of an earlier scan, or the JOBQ_INFO_CURSOR of one of its
      * jobs. */
     const char *after;
-    size_t expected;   /* how many jobs the caller will read */
-    int64_t budget_ms; /* load no further page after this time, once some progress has been made */
+    size_t expected; /* how many jobs the caller will read */
+    /* The scan loads no further page after running this long, but always makes some progress. */
+    int64_t budget_ms;
     /* Return done jobs as summaries, without payloads and results. This saves a store call per
      * job. */
     bool prefers_summaries;
@@ -82,10 +85,11 @@ typedef struct {
      * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
     bool omits_payloads;
     bool matches_short_ids; /* `search` also matches the start or end of a UUID job id */
-    /* Lets a caller that knows which queues are empty make the scan skip them. The callback
-     * overwrites `queue` with the next queue name that may have jobs in `state`. It returns false
-     * if there is none. For the filter "retrying", the state is JOBQ_DELAYED and stands for all
-     * retrying jobs. */
+    /* Replaces the store's list of queues, so that a caller that has counted the jobs can skip the
+     * empty queues. The callback receives the current queue's name in `queue`, and overwrites it
+     * with the next one that may have jobs in `state`. It returns false after the last queue. When
+     * the filter's state is "retrying", the callback receives JOBQ_DELAYED, and must name every
+     * queue that has retrying jobs, even if they are ready or blocked. */
     bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);
     void *user_data;
 } jobq_scan_options;
@@ -114,10 +118,10 @@ JOBQ_API int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out);
 
 /* ---- actions --------------------------------------------------------------------------------- */
 
-/* The comments say which jobs a filter without a state selects. */
+/* Each comment begins with the jobs that the action takes if the filter has no state. */
 typedef enum {
     JOBQ_ACTION_CANCEL, /* waiting jobs */
-    JOBQ_ACTION_RETRY,  /* dead jobs; with "delayed" or "retrying", it makes jobs due now */
+    JOBQ_ACTION_RETRY,  /* dead jobs; "delayed" or "retrying" jobs are made due now */
     JOBQ_ACTION_DELETE, /* dead jobs, including cancelled ones; running jobs are always skipped */
     JOBQ_ACTION_MOVE    /* waiting jobs, to the queue `to`; the state may also be "dead" */
 } jobq_action_kind;
@@ -138,7 +142,8 @@ typedef struct {
      * A cancellation by id allows neither a state nor a dry run. */
     const char *const *ids;
     size_t id_count;
-    /* A retry or deletion writes a code for each id here, for jobq_queue_partial_error. */
+    /* An array of id_count elements, in which a retry or deletion stores a result code for each id.
+     * jobq_queue_partial_error turns the failures into one error message. */
     int *results;
     const char *step; /* a retry of one id runs the job again from this step (steps.h) */
     const char *to;   /* the target queue of a move */
@@ -147,15 +152,17 @@ typedef struct {
     bool dry_run; /* only count the jobs */
     bool fresh;   /* a retry discards the job's stored steps, so that they all run again */
     bool hard;    /* a cancellation interrupts and then kills a running handler */
-    /* Also delete the jobs whose undos (compensating functions, see steps.h) have yet to run. */
+    /* A deletion normally skips a job that may still have to undo its completed steps, for example
+     * by refunding a payment (steps.h). This deletes such jobs too. */
     bool without_undo;
     /* A cutoff on the store's clock. Jobs that were pushed after it are left alone. If only dead
      * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
-    /* How long the call may take; 0 = no limit. A retry of jobs that have a group exceeds the
-     * budget if it must, because it reads all selected jobs to find their order. So does a move,
-     * for one queue at a time. An erasure (see below) ignores it. */
+    /* How long the call may take; 0 = no limit. Three actions can take longer:
+     * - A retry of jobs that have a group reads all selected jobs first, to keep their order.
+     * - A move reads all selected jobs of a queue first, for the same reason.
+     * - An erasure (see jobq_queue_apply) always runs to its end. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
@@ -163,10 +170,11 @@ typedef struct {
 
     /* Output, also after an error: */
     int64_t affected;
-    /* The rest is set only for a filter or a move. */
+    /* The members below are not set by a cancellation, retry or deletion with `ids`. */
     int64_t skipped; /* matching jobs on which the action could not take effect */
-    char skip_reason[JOBQ_SKIP_REASON_SIZE]; /* an example and the remedy for each cause, or "" */
-    /* The id of one skipped job if all were skipped because their unique keys are in use, or "". */
+    /* A message for the user, or "". It gives each cause of skipping, an example and the remedy. */
+    char skip_reason[JOBQ_SKIP_REASON_SIZE];
+    /* If unique key conflicts were the only cause, the id of one skipped job. Otherwise "". */
     char conflict_id[JOBQ_ID_SIZE];
     jobq_scan_result scan;
 } jobq_action;
@@ -174,29 +182,37 @@ typedef struct {
 /* Applies an action to the jobs that match `filter`, which may be NULL. Each job is changed
  * atomically, but not all together: an interrupted action can be repeated.
  *
- * Jobs are retried in the order of their pushes. Cancelling or deleting waiting jobs waits up to
- * five seconds for the matching jobs that workers have reserved but may not have started.
+ * Jobs are retried in the order of their pushes.
  *
- * A move waits in the same way, and keeps ids, due times and order (rule F11 in
- * doc/reference/behaviour.md). It needs about 150 bytes of memory per job of a queue, and returns
- * JOBQ_EUNSUPPORTED on Redis Cluster.
+ * A worker may have prefetched a waiting job, which is then reserved but has not started. A
+ * cancellation, deletion or move waits up to five seconds for such a job to start or to return to
+ * its queue. If neither happens, the job is skipped.
  *
- * A deletion with the state "any" and a tag, argument, group or search is an erasure, which serves
- * to remove all data about someone (rule F10 in doc/reference/behaviour.md). It also deletes child
- * jobs, failure hooks and what flows keep of the jobs, and triggers no callback.
+ * A move keeps ids, due times and order. It needs about 150 bytes of memory per job of a queue, and
+ * returns JOBQ_EUNSUPPORTED on Redis Cluster.
  *
- * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
- * dry run, or another error code. @since 0.1 */
+ * A deletion with the state "any" and a tag, argument, group or search is an erasure, which removes
+ * all data about someone, for example by the tag "user:42". It also deletes the matching jobs'
+ * child jobs, their pending `failed` callbacks, and their results and errors in flows. It triggers
+ * no callback. doc/reference/behaviour.md has the details of erasures (F10) and moves (F11).
+ *
+ * Returns 0 or an error code. JOBQ_EINVAL is returned before any change. JOBQ_EINCOMPLETE means
+ * that jobs were skipped; a dry run only counts them. @since 0.1 */
 JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);
 
-/* Like jobq_queue_clear, but uses `progress` and `without_undo` of `action`, and sets its output
- * members. Returns 0 or an error code. @since 0.1 */
+/* Clears the queue `name`, of `n` bytes, as jobq_queue_clear does. Reads `progress` and
+ * `without_undo` from `action`, and sets the action's output members.
+ * Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n,
                                    jobq_action *action);
 
-/* Deletes the finished jobs whose retention has expired, applies `deletion` unless it is NULL, and
- * then deletes the pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
- * nothing. Returns 0 or an error code. @since 0.1 */
+/* Cleans up the store by deleting, in this order:
+ *
+ * 1. the finished jobs whose retention has expired;
+ * 2. the jobs that match `filter`, as jobq_queue_apply does, unless `deletion` is NULL;
+ * 3. the pending `failed` callbacks of jobs that no longer exist.
+ *
+ * With deletion->dry_run, nothing is changed. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion);
 
 JOBQ_END_DECLS

@@ -1,28 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses which blocked job of a group to admit (make ready) next, when that depends on the jobs'
- * names, tags, arguments or priorities.
+ * Chooses which of a group's waiting jobs may run next, when limits or priorities hold back only
+ * some of them. A group is a set of jobs that share limits, such as one customer's. Its jobs are
+ * "blocked" until they are "admitted", which makes them ready for workers.
  *
- * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
- * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
- * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ * For example, a group has the jobs Export, Export, Mail, and the name Export has a concurrency
+ * of 1. The first Export and Mail are admitted. The second Export moves to a separate waiting line,
+ * a "lane", where it does not hold up later jobs. That lane is not read again until its `condition`
+ * holds, which here means that the first Export has ended.
  *
- * fairness.c calls these functions in each round of the coordinator that needs them:
+ * A lane is identified by its `selectors`: the limited or paused names, tags and arguments that its
+ * jobs match. New jobs enter the group's `base` lane, which has no selectors and is the head of the
+ * linked list of lanes. The "room" of a limit is the number of further jobs that it allows.
  *
- * 1. jobq__candidates_read peeks at the first jobs of each lane, and merges them into one sorted
- *    list of candidates.
- * 2. jobq__candidates_next returns the first candidate that its limits allow to start.
- * 3. jobq__candidates_finish moves the candidates that are in the wrong lane, and records what each
- *    lane waits for.
+ * Jobs are admitted in rounds, each with one commit to the store. In a round, fairness.c calls:
  *
- * For example, a group has the jobs Export, Export, Mail, and Export has a concurrency of 1. The
- * first Export and Mail are admitted, and the second Export moves to the lane for Export. In an
- * "ordered" group no job may overtake another, so Mail would wait too.
+ * 1. jobq__candidates_read, which peeks at the first jobs of each lane, and merges them into one
+ *    sorted list of candidates.
+ * 2. jobq__candidates_next, repeatedly, for the first candidate that its limits allow to start. The
+ *    caller sets is_admitted on each one that it takes.
+ * 3. jobq__candidates_finish, which moves the candidates that are in the wrong lane, and records
+ *    what each lane waits for.
  *
- * A group is a set of jobs that share limits, and a "round" is one iteration of the coordinator. A
- * lane's "condition" is what its first job needs: room in the limits of its selectors, and a
- * priority that the round admits. Lanes are indexed by condition in "wait lists", so that later
- * rounds read only those that can run (lanes.h).
+ * In an "ordered" group, jobs run one at a time and none may overtake another. If the second Export
+ * is held back there, Mail waits too.
  */
 #include "orchestration/limits/candidates.h"
 
@@ -45,6 +46,7 @@ static bool can_supply_next_job(const jobq__candidates *self, const jobq__lane *
     return is_ordered(self) || jobq__selectors_room(self->queue, lane->selectors) > 0;
 }
 
+/* Whether the read returned as many jobs as requested, so that the lane may have more. */
 static bool has_unread_jobs(const jobq__lane *lane)
 {
     return lane->peeked && lane->peeked->count == lane->peeked->limit;
@@ -52,8 +54,8 @@ static bool has_unread_jobs(const jobq__lane *lane)
 
 /* ---- positions ------------------------------------------------------------------------------- */
 
-/* Compares jobs in the order in which the store admits them. `goes_first` marks a job that the
- * store has put at the front of its lane, because it had been admitted before. */
+/* Compares jobs in the order in which the store admits them. `goes_first` marks a job that was
+ * admitted and has returned to the front of its lane, such as a retry in an ordered group. */
 static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
 {
     if (a->goes_first != b->goes_first)
@@ -72,14 +74,16 @@ static int compare_candidates(const void *a, const void *b)
     return compare_jobs(&((const jobq__candidate *)a)->job, &((const jobq__candidate *)b)->job);
 }
 
-/* Returns the time by which to sort a job that is blocked again. Its admission has overwritten its
- * original due time. The time of its push is no later, so the job stays ahead of those that it
- * preceded. */
+/* Returns the time by which to sort a job that is blocked again. If a job was due at 10:00 and
+ * admitted at 10:05, available_at_ms is now 10:05, which would put it behind a job from 10:01. The
+ * original due time is lost, so the time of the push takes its place. */
 static int64_t time_before_admission(const jobq_peeked_job *job)
 {
     return jobq__min(job->enqueued_at_ms, job->available_at_ms);
 }
 
+/* Blocks an admitted job again, at its old position, for example because more urgent jobs have
+ * arrived. Returns false if the job must stay ready. */
 bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
 {
     const bool is_ordered_job = job->admission & JOBQ_ADMISSION_ORDERED;
@@ -106,21 +110,32 @@ static size_t count_lanes_to_read(const jobq__candidates *self)
     return count;
 }
 
-/* Fills one element of `ranges` for each lane to read, points lane->peeked to it, and returns their
- * number. A lane is read one job further than needed, which shows whether it will be empty. */
-static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_peek_range *ranges)
+/* Returns how many jobs to read from a lane: as many as the caller wants (demand) and the limits
+ * allow, and some spare ones (lookahead) in case the first jobs are held back. */
+static int64_t count_jobs_to_read(const jobq__candidates *self, const jobq__lane *lane)
 {
-    const int64_t demand = jobq__min(self->demand, jobq__usage_room(&self->group->usage));
+    const int64_t group_room = jobq__usage_room(&self->group->usage);
+    const int64_t lane_room = jobq__selectors_room(self->queue, lane->selectors);
+    const int64_t admissible = jobq__min(self->demand, jobq__min(group_room, lane_room));
+
+    return is_ordered(self) ? 1 : admissible + self->lookahead;
+}
+
+/* Adds a read request to `ranges` for each lane to read, and returns the number of requests. The
+ * store answers in the same struct, so lane->peeked will have the lane's jobs. A lane is read one
+ * job further than needed, which shows whether it will be empty. */
+static size_t add_ranges(const jobq__candidates *self, int64_t max_per_lane,
+                         jobq_peek_range *ranges)
+{
     size_t count = 0;
 
     for (jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
-        const int64_t wanted =
-            jobq__min(demand, jobq__selectors_room(self->queue, lane->selectors)) + self->lookahead;
+        const int64_t wanted = count_jobs_to_read(self, lane);
 
         if (!can_supply_next_job(self, lane))
             continue;
         ranges[count].lane = jobq__lane_name(self->queue->txn, self->group->name, lane->selectors);
-        ranges[count].limit = 1 + (size_t)jobq__min(is_ordered(self) ? 1 : wanted, max_jobs);
+        ranges[count].limit = 1 + (size_t)jobq__min(wanted, max_per_lane);
         lane->peeked = &ranges[count++];
     }
     return count;
@@ -135,13 +150,17 @@ static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
     return false;
 }
 
-/* Whether a job with `goes_first` should keep that position, instead of being sorted by priority
- * and time. Only an ordered group needs that. There, a retry always stays first. A job that has not
- * run yet yields to a higher priority. Otherwise it stays too, because its time is unreliable if
- * the clock has stepped back. */
+/* Whether a job with `goes_first` keeps that position, instead of being sorted by priority and
+ * time. */
 static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
 {
-    return is_ordered(self) && (job->was_attempted || !has_more_urgent_job(self, job->priority));
+    if (!is_ordered(self))
+        return false;
+    if (job->was_attempted) /* no job of an ordered group may overtake a retry */
+        return true;
+    /* A job that has not run yet yields only to a higher priority. Sorting it by time could put it
+     * behind a later job if the clock has stepped back. */
+    return !has_more_urgent_job(self, job->priority);
 }
 
 /* Works out the lane and position that a job from the lane `source` should have. In the result,
@@ -154,10 +173,12 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
         jobq__selectors_for_job(txn, self->queue->rules, job->name, job->header, job->body);
     jobq__candidate candidate = {.stored = job, .job = *job, .source = source, .lane = source};
 
+    /* The job changes lanes if it matches a limit that its current lane does not wait for. */
     if (!jobq__selectors_include(source->selectors, selectors)) {
         candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
-        /* A lane that begins to wait takes its group's position in the serving order (its "turn"),
-         * before this round's admissions move the group back. */
+        /* Groups are served in the order of their `turn`, which grows with each admission. A new
+         * lane keeps the group's current turn, so that admitting Mail jobs does not keep sending
+         * the waiting Export behind the exports of other groups. */
         if (candidate.lane->turn == 0)
             candidate.lane->turn = self->group->turn;
     }
@@ -204,8 +225,9 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
-/* Whether a job that was not read may have to be admitted before `candidate`. If `candidate` is
- * NULL, any unread job in a usable lane counts. */
+/* Whether a job that was not read may have to be admitted before `candidate`. For example, if a
+ * lane was read only up to a job from 10:00, its next job may precede a candidate from 10:05. If
+ * `candidate` is NULL, any unread job in a usable lane counts. */
 static bool unread_job_may_come_first(const jobq__candidates *self,
                                       const jobq__candidate *candidate)
 {
@@ -219,12 +241,15 @@ static bool unread_job_may_come_first(const jobq__candidates *self,
     return false;
 }
 
+/* Returns what the candidate needs in order to start: room in the limits of its selectors, and a
+ * round that admits its priority. While workers are busy with more urgent jobs, a round admits
+ * nothing below min_priority. */
 static jobq__condition condition_of(const jobq__candidates *self, const jobq__candidate *candidate)
 {
     const uint8_t priority = candidate->job.priority;
 
-    /* Each distinct condition needs a wait list. To keep those few, a priority that does not hold
-     * the job back is replaced by JOBQ__TOP_PRIORITY, which every round admits. */
+    /* The store has an index of lanes for each distinct condition (lanes.h). To keep the indexes
+     * few, a priority that is high enough is recorded as JOBQ__TOP_PRIORITY. */
     return (jobq__condition){candidate->lane->selectors,
                              priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
 }
@@ -234,6 +259,8 @@ static bool can_start(const jobq__candidates *self, const jobq__candidate *candi
     return jobq__condition_holds(self->queue, condition_of(self, candidate), self->min_priority);
 }
 
+/* Returns the job to admit next, or NULL. *is_unknown_out is set if too few jobs were read to tell
+ * which is next. */
 jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out)
 {
     jobq__candidate *first = NULL;
@@ -274,9 +301,9 @@ static void finish_ordered_group(jobq__candidates *self)
     if (!is_held)
         return;
 
-    /* The group must also continue if that job is deleted, which the store reports only for a job
-     * with the flag WATCHED. The group therefore begins to wait only in a later round, which sees
-     * that the flag has been stored. */
+    /* If a user deleted the held job, the jobs behind it would go on waiting for its condition. The
+     * flag WATCHED makes the store report such a deletion. The group may begin to wait only once
+     * the flag is stored, so if a move has yet to write it, a later round sets the condition. */
     first->job.admission = JOBQ_ADMISSION_WATCHED;
     if (needs_move(first))
         return;
@@ -284,23 +311,30 @@ static void finish_ordered_group(jobq__candidates *self)
         lane->condition = condition;
 }
 
-/* Updates whether the lane still has jobs, and what the first of them waits for.
- *
- * A job that is about to move still counts for its old lane, because the store skips the move if
- * the job is locked. A successful move is reported to the next round, which corrects the count. */
+/* Whether the job may still be in its old lane after the commit. That includes a job that is to be
+ * moved, because the store skips the move if the job is locked. A successful move is reported to
+ * the next round, which corrects the lane's count. */
+static bool may_stay_in_source(const jobq__candidate *candidate)
+{
+    return !candidate->is_admitted || needs_move(candidate);
+}
+
+/* Updates whether the lane still has jobs, and what the first of them waits for. */
 static void update_lane(jobq__candidates *self, jobq__lane *lane)
 {
     const jobq__candidate *first = NULL;
     int64_t remaining = 0;
 
     for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
-        if (item->source == lane && (!item->is_admitted || needs_move(item))) {
+        if (item->source == lane && may_stay_in_source(item)) {
             if (!first)
                 first = item;
             remaining++;
         }
     if (first && !needs_move(first) && !is_ordered(self))
         lane->condition = condition_of(self, first);
+
+    /* The group counts the jobs of its base lane. Other lanes only record whether they have any. */
     if (lane != &self->group->base)
         lane->has_jobs = remaining > 0 || has_unread_jobs(lane);
     else if (!has_unread_jobs(lane))
@@ -321,8 +355,9 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
     candidate->lane->has_jobs = true;
 }
 
-/* Whether the lane turned out to be empty or held back, without any admission from it. */
-static bool was_skipped(const jobq__lane *lane)
+/* Whether no job was admitted from the lane, because it turned out to be empty, or to wait for more
+ * than the previous round had recorded in stored_condition. */
+static bool was_read_in_vain(const jobq__lane *lane)
 {
     const bool has_stricter_condition =
         lane->condition.priority < lane->stored_condition.priority ||
@@ -331,9 +366,11 @@ static bool was_skipped(const jobq__lane *lane)
     return lane->admitting == 0 && (!lane->has_jobs || has_stricter_condition);
 }
 
+/* Returns the number of lanes and jobs that were read in vain. The higher it is, the further the
+ * next round reads ahead. */
 int64_t jobq__candidates_finish(jobq__candidates *self)
 {
-    int64_t skipped = 0;
+    int64_t read_in_vain = 0;
 
     if (is_ordered(self) && self->count > 0)
         finish_ordered_group(self);
@@ -343,12 +380,12 @@ int64_t jobq__candidates_finish(jobq__candidates *self)
         if (!lane->peeked)
             continue;
         update_lane(self, lane);
-        skipped += had_jobs && was_skipped(lane);
+        read_in_vain += had_jobs && was_read_in_vain(lane);
     }
     for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
         if (needs_move(item)) {
             move_job(self, item);
-            skipped += !item->is_admitted;
+            read_in_vain += !item->is_admitted;
         }
-    return skipped;
+    return read_in_vain;
 }

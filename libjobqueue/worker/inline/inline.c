@@ -9,10 +9,11 @@
  * timeout. No supervisor can kill this process, so a timeout or a forced stop can only interrupt
  * the handler with a signal.
  *
- * - A prefetched job is reserved but has not started. To settle a job is to report its outcome.
- * - A hook job runs the `failed` callback of a dead job. (worker->hooks is unrelated: it holds the
- *   binding's callbacks.)
- * - A listener of the `looping` event, which precedes each job, can veto the start of jobs.
+ * The scheduler and the `control_block`, which has the worker's stop and pause state, are the same
+ * as in a pool of child processes. A prefetched job is one that is reserved but has not started.
+ *
+ * As in Laravel, the event `looping` precedes each job, and a listener can veto the start of jobs.
+ * A listener that throws also stops jobs for a while: it sets loop.failed as well as loop.vetoed.
  */
 #include "worker/inline/inline.h"
 
@@ -42,44 +43,69 @@ enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel *
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
-/* Starts the first prefetched job. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if
- * the job cannot start now. */
-static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
+/* Makes the store calls that must precede a job's start. Returns false if the job cannot start now,
+ * in which case `inflight` may no longer be valid. */
+static bool prepare_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    struct jobq__inline *state = worker->inline_state;
-    jobq__scheduler *scheduler = state->scheduler;
-    jobq__inflight *inflight = scheduler->jobs->prefetched.first;
-    const jobq_conf *conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
-    int rc;
+    int64_t lease_ms;
 
     /* If the store has failed since the fetch, the reservation may be lost. A job on its last try
      * is then requeued, because it could otherwise run twice. */
     if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
         jobq__jobs_requeue_prefetched(scheduler);
-        return 0;
+        return false;
     }
-    /* Some jobs must first release their unique key or report their start to a rate limit. */
+    /* A job that is unique only until it starts must release its key now, and a rate-limited job
+     * must report its start. */
     if (!jobq__exchange_write_ahead(scheduler, inflight))
-        return 0;
-    rc = jobq__heartbeat_send(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
-                              inflight);
-    if (rc != 0)
-        return 0; /* the store is unavailable or the lease was lost */
+        return false;
 
-    rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, conf,
-                        inflight->delivery->delivered_at_ms);
+    /* Extend the lease to cover the job. This fails if the store is down or the lease was lost. */
+    lease_ms = jobq__inline_lease(scheduler, &inflight->delivery->policy);
+    return jobq__heartbeat_send(scheduler, lease_ms, inflight) == 0;
+}
+
+/* Fills worker->job, which the binding passes to the handler. Returns 0 or an error code. */
+static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
+                    const jobq_conf *handler_conf)
+{
+    const int rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, handler_conf,
+                                  inflight->delivery->delivered_at_ms);
+
     if (rc < 0)
         return rc;
-    worker->job.policy = inflight->delivery->policy; /* a hook job has its own policy */
+    /* The scheduler has already decided on the job's policy: its tries, timeout and so on. */
+    worker->job.policy = inflight->delivery->policy;
     worker->job.counters = inflight->delivery->counters;
     worker->job.max_result = worker->queue->conf->s.max_payload;
-    /* An unresolved job does not run yet. The binding only reports its handler's options. */
+    return 0;
+}
+
+/* Starts the first prefetched job. Returns JOBQ_STEP_JOB, an error code, or 0 if the job cannot
+ * start now. Returns JOBQ_STEP_HOOK for an internal job that runs a `failed` callback. */
+static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
+{
+    jobq__scheduler *scheduler = worker->inline_state->scheduler;
+    jobq__inflight *inflight = scheduler->jobs->prefetched.first;
+    const jobq_conf *handler_conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
+    int rc;
+
+    if (!prepare_start(scheduler, inflight))
+        return 0;
+    rc = load_job(worker, inflight, handler_conf);
+    if (rc < 0)
+        return rc;
+
+    /* If the application looks up handlers on demand, the handler's options may still be unknown
+     * (unresolved). The binding then reports the options and hands the job back without running it,
+     * so this does not count as a start. */
     if (!worker->job.policy.unresolved)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    return inflight->delivery->is_hook_job ? jobq__hook_open(worker, /* packed_n */ 0)
-                                           : JOBQ_STEP_JOB;
+    if (inflight->delivery->is_hook_job) /* load the failed job from the store */
+        return jobq__hook_open(worker, /* packed_n */ 0);
+    return JOBQ_STEP_JOB;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -97,6 +123,12 @@ static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
     jobq__event_queue_drop(state->scheduler);
     *event_out = &state->event;
     return rc < 0 ? 0 : rc;
+}
+
+static void drop_queued_events(jobq__scheduler *scheduler)
+{
+    while (scheduler->events->first)
+        jobq__event_queue_drop(scheduler);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -120,34 +152,51 @@ static void stop_if_over_memory_limit(struct jobq__inline *state)
         jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
 }
 
-/* Handles signals and limits, updates the `input` from which scheduler/policy.c chooses the next
- * actions, and publishes the worker's readiness. */
-static void refresh_state(struct jobq__inline *state)
+/* Tells the scheduler how many jobs to fetch. This process counts as a pool with one child, which
+ * takes one job at a time. */
+static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
+{
+    /* After a deliberate veto the queues count as empty, so a worker that stops when they are empty
+     * will stop. A listener that has thrown must not have that effect. */
+    input->fetch.vetoed = loop->vetoed && !loop->failed;
+    input->fetch.idle_children = loop->vetoed ? 0 : 1;
+    input->fetch.demand = input->fetch.idle_children;
+}
+
+/* Tells readiness probes and systemd whether the worker can run jobs. */
+static void publish_readiness(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
-    jobq__policy_input *input = &scheduler->input;
+    const jobq__policy_input *input = &scheduler->input;
+    const bool is_connected = jobq__scheduler_is_connected(scheduler);
+    const bool is_paused = input->control.paused || input->control.all_paused;
+    const bool wants_jobs = input->control.stop == JOBQ__SHUTDOWN_NONE && !is_paused;
+    bool listeners_are_failing;
+
+    if (is_connected)
+        atomic_store(&scheduler->control_block->registered, 1);
+    listeners_are_failing = jobq__outage_check_application(scheduler);
+    jobq__ready_set(scheduler->worker, is_connected && wants_jobs && !listeners_are_failing);
+    state->notify_at_ms =
+        jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
+}
+
+/* Handles signals and limits, and updates scheduler->input, from which scheduler/policy.c chooses
+ * the next actions. */
+static void refresh_input(struct jobq__inline *state)
+{
+    jobq__scheduler *scheduler = state->scheduler;
 
     jobq__inline_handle_signals(state);
     scheduler->now_ms = jobq__clock_mono_ms();
     stop_if_over_memory_limit(state);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
-    /* A deliberate veto makes the queues count as empty. A failed listener does not. */
-    input->fetch.vetoed = scheduler->worker->loop.vetoed && !scheduler->worker->loop.failed;
-    /* To the policy, this process is a single child that takes one job at a time. */
-    input->fetch.demand = input->fetch.idle_children = scheduler->worker->loop.vetoed ? 0 : 1;
-
-    if (jobq__scheduler_is_connected(scheduler))
-        atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, !jobq__outage_check_application(scheduler) &&
-                                           input->control.stop == JOBQ__SHUTDOWN_NONE &&
-                                           !input->control.paused && !input->control.all_paused &&
-                                           jobq__scheduler_is_connected(scheduler));
-    state->notify_at_ms =
-        jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
+    update_demand(&scheduler->input, &scheduler->worker->loop);
 }
 
-/* Waits without touching the queue handle, so that other threads may use it. */
+/* Sleeps until a signal or the timeout. The binding's callbacks let other threads use the queue
+ * handle meanwhile. */
 static void wait_without_handle(const struct jobq__inline *state, int64_t wait_ms)
 {
     const jobq_worker_hooks *hooks = &state->scheduler->worker->hooks;
@@ -159,9 +208,9 @@ static void wait_without_handle(const struct jobq__inline *state, int64_t wait_m
         hooks->idle_leave(hooks->user_data);
 }
 
-/* Waits for a job on an in-process store (`memory:`). Only other threads can push one. They need
- * the same queue handle, so the worker just polls the store before and after a wait without the
- * handle. Those threads wake the worker. */
+/* Waits for a job on an in-process store (`memory:`). Only another thread can push the job, and it
+ * needs this worker's queue handle to do so. The worker therefore must not block inside the store.
+ * It polls, sleeps without the handle until the pushing thread wakes it, and polls again. */
 static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -188,28 +237,35 @@ static void wait_for_events(struct jobq__inline *state, const jobq__actions *act
     scheduler->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
     if (!actions->wait_store)
         wait_without_handle(state, wait_ms);
-    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED)
+    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
         jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
     else
         wait_for_threads(state, wait_ms);
 }
 
-/* Returns true when the worker should stop. */
+/* Whether there is something to return to the binding. A prefetched job does not count during the
+ * backoff after a failed store call, because it cannot start then. */
+static bool has_job_or_event(const jobq__scheduler *scheduler)
+{
+    if (scheduler->jobs->prefetched.count > 0 && !jobq__outage_is_backing_off(scheduler))
+        return true;
+    return scheduler->events->first != NULL;
+}
+
+/* Decides what to do, calls the store, and waits if idle. Returns true when the worker should
+ * stop. */
 static bool run_iteration(struct jobq__inline *state)
 {
     jobq__actions actions;
 
-    refresh_state(state);
+    refresh_input(state);
+    publish_readiness(state);
     jobq__policy_decide_actions(&state->scheduler->input, &actions);
     /* The one job that is fetched may be a rescued one, whose previous worker died. */
     jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
-    /* Wait unless there is a job or an event to return. A prefetched job cannot start during the
-     * backoff after a failed store call. */
-    if ((state->scheduler->jobs->prefetched.count == 0 ||
-         jobq__outage_is_backing_off(state->scheduler)) &&
-        !state->scheduler->events->first)
+    if (!has_job_or_event(state->scheduler))
         wait_for_events(state, &actions);
     return false;
 }
@@ -240,29 +296,47 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     return rc;
 }
 
-/* After a `child.started` listener has failed: waits for the backoff and returns that event again,
- * or JOBQ_STEP_STOP. Other events are dropped, because no other listener may run yet. */
+/* Applications initialize the process in a listener of `child.started`. After that listener has
+ * thrown, this waits for a backoff and returns the event again, or JOBQ_STEP_STOP. Other events are
+ * dropped, because their listeners must not run in an uninitialized process. */
 static int retry_start(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
 
     while (!run_iteration(state)) {
-        while (state->scheduler->events->first)
-            jobq__event_queue_drop(state->scheduler);
+        drop_queued_events(state->scheduler);
         if (jobq__loop_retry_start(worker, &state->event, event_out))
             return JOBQ_STEP_EVENT;
     }
     return JOBQ_STEP_STOP;
 }
 
+/* Returns the JOBQ_STEP_* of an event or job that is available now, 0 if there is none, or an error
+ * code. Events come first. */
+static int take_event_or_job(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
+{
+    struct jobq__inline *state = worker->inline_state;
+    int step = state->scheduler->events->first ? take_queued_event(worker, event_out) : 0;
+
+    if (step == 0)
+        step = next_loop_event(worker, event_out);
+    if (step != 0)
+        return step;
+
+    if (worker->loop.vetoed)
+        jobq__jobs_requeue_prefetched(state->scheduler);
+    return may_start(state) ? start_prefetched(worker, job_out) : 0;
+}
+
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    int rc;
 
     if (state->current)
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
+
+    /* Clean up after the job or event that the previous call returned. */
     jobq__hook_close(worker);
     jobq__loop_end_step(worker);
     if (worker->loop.failed && state->scheduler->control->single_job)
@@ -271,20 +345,14 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     if (jobq__loop_start_failed(&worker->loop))
         return retry_start(worker, event_out);
 
+    /* An alarm or signal handler that one job has set must not affect the next job. */
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ false);
     for (;;) {
-        rc = state->scheduler->events->first ? take_queued_event(worker, event_out) : 0;
-        if (rc == 0)
-            rc = next_loop_event(worker, event_out);
-        if (rc != 0)
-            return rc;
-        if (worker->loop.vetoed)
-            jobq__jobs_requeue_prefetched(state->scheduler);
-        if (may_start(state))
-            rc = start_prefetched(worker, job_out);
-        if (rc != 0)
-            return rc;
+        const int step = take_event_or_job(worker, job_out, event_out);
+
+        if (step != 0)
+            return step;
         if (run_iteration(state))
             return JOBQ_STEP_STOP;
     }
@@ -353,12 +421,14 @@ static void free_inline(jobq_worker *worker)
 
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
+    /* Without children, only the control block of a pool's shared memory is needed. */
     int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
                               /* max_body */ 0, /* max_result */ 0);
 
     if (rc < 0)
         return rc;
     memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
+    /* The mark makes the worker ignore restart requests from before its start. */
     jobq__shared_mark_set(&worker->shared.control_block->restart_mark, worker->restart_mark);
     worker->inline_state = jobq__zalloc(sizeof(*worker->inline_state));
     if (!worker->inline_state)
@@ -382,7 +452,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
 }
 
 /* Stops the scheduler and lets it store the remaining outcomes. If the application left the loop
- * without settling its job, the job fails as if by exit(). */
+ * without reporting its job's outcome, the job fails as if by exit(). */
 static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
@@ -390,10 +460,10 @@ static void settle_remaining(struct jobq__inline *state)
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, /* number */ 0);
     while (!run_iteration(state))
-        while (state->scheduler->events->first)
-            jobq__event_queue_drop(state->scheduler);
+        drop_queued_events(state->scheduler);
 }
 
+/* Sets and returns the error which says why this process must not run another job. */
 int jobq__inline_restart_error(const jobq_worker *worker)
 {
     if (worker->abandoned_connection)
@@ -413,15 +483,18 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
-    if (code != 0 && scheduler->input.outage.failures == 0 && scheduler->settlements->abandoned)
+    if (code == 0)
+        return 0;
+    if (scheduler->input.outage.failures > 0) { /* the store is failing */
+        jobq__error_restore(&scheduler->outage->last_error);
+        return scheduler->outage->last_error.code;
+    }
+    if (scheduler->settlements->abandoned)
         return jobq__error_set(JOBQ_EBUSY,
                                "cannot store the outcome of job %s: another transaction has "
                                "locked the job",
                                scheduler->worker->job.id);
-    if (code == 0 || scheduler->input.outage.failures == 0)
-        return code;
-    jobq__error_restore(&scheduler->outage->last_error);
-    return scheduler->outage->last_error.code;
+    return code;
 }
 
 int jobq__inline_finish(jobq_worker *worker)
@@ -429,13 +502,14 @@ int jobq__inline_finish(jobq_worker *worker)
     struct jobq__inline *state = worker->inline_state;
     jobq__scheduler *scheduler = state->scheduler;
     jobq__control_block *control_block = scheduler->control_block;
+    bool flush_metrics;
     int code;
 
     settle_remaining(state);
     /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
-    jobq__scheduler_deregister(
-        scheduler, !scheduler->control->single_job ||
-                       jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms()));
+    flush_metrics = !scheduler->control->single_job ||
+                    jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms());
+    jobq__scheduler_deregister(scheduler, flush_metrics);
     jobq__ready_set(scheduler->worker, false);
     atomic_store(&control_block->dispatcher_done, 1); /* no more outcomes will be stored */
 

@@ -4,18 +4,24 @@
  * does fetch from are called active. With up to 64 queues, all are always active. With more,
  * exchange.c calls jobq__active_select before each fetch, which takes these steps:
  *
- * 1. Ask the store which queues have work, or reuse a recent answer. `watch` holds the sorted queue
- *    names and the answer.
- * 2. Set `selected` for those queues, and for one more per second, round robin. Other modules have
- *    already set it for the queues that they still need.
+ * 1. Ask the store which queues have work. The answer is one flag in watch.has_work for each name
+ *    in watch.queues.
+ * 2. Set `selected` for those queues, and for one more per second, round robin. The caller has
+ *    already selected some, such as the queues of jobs that have just ended.
  * 3. Make the selected and the paused queues active, and all others inactive.
  * 4. List the names of the active queues for the fetch.
+ *
+ * Step 1 reuses the previous answer, until reuse_until_ms, in two cases:
+ *
+ * - The store was slow to answer. An answer that took 5 ms serves for the next 50 ms, or until a
+ *   fetch has emptied the active queues.
+ * - An idle worker has received the answer with its wake-up (is_from_wait). It serves one fetch.
  *
  * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs. A
  * paused queue is not fetched from. It stays active so that its hook queue and its timers are still
  * served.
  *
- * `i` and `index` are positions in scheduler->queues.
+ * A queue is identified by its index in scheduler->queues. active->indexes lists the active ones.
  */
 #include "worker/scheduler/active.h"
 
@@ -30,10 +36,8 @@
 
 enum {
     MAX_UNWATCHED_QUEUES = 64,
-    /* An answer that took the store at least SLOW_ANSWER_MS is reused for REUSE_FACTOR times its
-     * duration, unless a fetch empties the queues first. */
-    SLOW_ANSWER_MS = 2,
-    REUSE_FACTOR = 10,
+    SLOW_ANSWER_MS = 2, /* faster answers are not reused */
+    REUSE_FACTOR = 10,  /* a slow answer is reused for this many times its duration */
     MAX_REUSE_MS = 100,
     ROTATION_INTERVAL_MS = 1000, /* see select_round_robin */
     MAX_ROTATIONS_PER_FETCH = 10
@@ -43,7 +47,8 @@ _Static_assert((int)JOBQ__WEIGHTS_MAX <= (int)MAX_UNWATCHED_QUEUES,
 
 int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
 {
-    const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
+    const size_t n = scheduler->worker->queue_count + 1; /* avoids allocating 0 bytes */
+    const size_t max_watched = 2 * n;                    /* each queue and its hook queue */
     jobq__active *active = scheduler->active;
 
     *active = (jobq__active){.indexes = jobq__zalloc(n * sizeof(size_t)),
@@ -52,9 +57,9 @@ int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
                              .hook_queues = jobq__zalloc(n * sizeof(jobq_slice)),
                              .is_watching = scheduler->worker->queue_count > MAX_UNWATCHED_QUEUES,
                              .watch = {.worker = scheduler->id,
-                                       .queues = jobq__zalloc(2 * n * sizeof(jobq_slice)),
-                                       .has_work = jobq__zalloc(2 * n * sizeof(bool))},
-                             .queue_indexes = jobq__zalloc(2 * n * sizeof(size_t)),
+                                       .queues = jobq__zalloc(max_watched * sizeof(jobq_slice)),
+                                       .has_work = jobq__zalloc(max_watched * sizeof(bool))},
+                             .queue_indexes = jobq__zalloc(max_watched * sizeof(size_t)),
                              .selected = jobq__zalloc(n * sizeof(bool)),
                              .all_hook_queues = hook_queues,
                              .rotation = (size_t)scheduler->now_ms, /* differs after a restart */
@@ -90,12 +95,13 @@ static size_t find_flag(const bool *flags, bool value, size_t start, size_t coun
     return found ? (size_t)(found - flags) : count;
 }
 
+/* Returns the index of the queue for a watched name, or SIZE_MAX. */
 size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__active *active = scheduler->active;
-    const size_t k = jobq__watch_find(&active->watch, name);
+    const size_t position = jobq__watch_find(&active->watch, name);
 
-    return k < active->watch.count ? active->queue_indexes[k] : SIZE_MAX;
+    return position < active->watch.count ? active->queue_indexes[position] : SIZE_MAX;
 }
 
 void jobq__active_add(jobq__scheduler *scheduler, size_t index)
@@ -103,9 +109,9 @@ void jobq__active_add(jobq__scheduler *scheduler, size_t index)
     jobq__active *active = scheduler->active;
     size_t k;
 
-    /* A since_ms of 0 means inactive. */
-    if (active->since_ms[index])
+    if (jobq__active_contains(scheduler, index))
         return;
+    /* The time must not be 0, which marks an inactive queue. */
     active->since_ms[index] = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
 
     /* Insert the index in ascending order, which is the order of priority. */
@@ -158,18 +164,32 @@ static void deactivate_unselected(jobq__active *active)
         if (active->selected[i] || active->paused[i])
             active->indexes[count++] = i;
         else
-            active->since_ms[i] = 0;
+            active->since_ms[i] = 0; /* inactive */
     }
     active->count = count;
 }
 
-/* Builds the sorted list of queue names to ask the store about, a hash by which the driver
- * recognizes an unchanged list, and the map from each name back to its queue. */
+static uint64_t hash_names(const jobq_slice *names, size_t count)
+{
+    uint64_t hash = JOBQ__HASH64_START;
+
+    for (size_t i = 0; i < count; i++)
+        hash = jobq__hash64(jobq__hash64(hash, names[i].p, names[i].n), "\n", 1);
+    return hash;
+}
+
+/* Makes the next fetch ask the store which queues have work. */
+static void discard_answer(jobq__active *active)
+{
+    active->reuse_until_ms = 0;
+}
+
+/* Builds the sorted list of names to ask the store about: all hook queues and unpaused queues. */
 static void build_watch(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
     jobq_watch *watch = &active->watch;
-    jobq_slice *names = (jobq_slice *)watch->queues;
+    jobq_slice *names = (jobq_slice *)watch->queues; /* const only for the driver */
 
     watch->count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
@@ -178,18 +198,18 @@ static void build_watch(jobq__scheduler *scheduler)
             names[watch->count++] = scheduler->queues[i];
     }
     qsort(names, watch->count, sizeof(*names), jobq__compare_slices);
+    watch->hash = hash_names(names, watch->count); /* lets the driver recognize an unchanged list */
 
-    watch->hash = JOBQ__HASH64_START;
-    for (size_t k = 0; k < watch->count; k++)
-        watch->hash = jobq__hash64(jobq__hash64(watch->hash, names[k].p, names[k].n), "\n", 1);
+    /* Map each position in the sorted list back to the index of its queue. */
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
         active->queue_indexes[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
         if (!active->paused[i])
             active->queue_indexes[jobq__watch_find(watch, scheduler->queues[i])] = i;
     }
-    active->reuse_until_ms = 0;
+    discard_answer(active);
 }
 
+/* Call at startup and when the pauses change. `paused` has one flag per queue, and is borrowed. */
 void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 {
     jobq__active *active = scheduler->active;
@@ -197,6 +217,7 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
     active->paused = paused;
     if (active->is_watching)
         build_watch(scheduler);
+    /* Paused queues are always active. So are all queues of a worker that has too few to watch. */
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         active->selected[i] = paused[i] || !active->is_watching;
     activate_selected(scheduler);
@@ -204,10 +225,11 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 
 /* ---- watching -------------------------------------------------------------------------------- */
 
-/* Selects one more queue for each second that has passed, whether or not it has work. Even idle
- * queues must be active now and then. If the store's clock was once ahead, a queue's timer (for a
- * schedule, for example) may be set too late, and only active queues get their timers corrected
- * (coordination.c). */
+/* Selects one more queue for each second that has passed, whether or not it has work.
+ *
+ * Suppose that the store's clock was a day ahead when a schedule's timer was set. After the clock
+ * is corrected, the store reports no work in that queue for a day. coordination.c repairs such a
+ * timer, but only in an active queue, so every queue must be active now and then. */
 static void select_round_robin(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -220,9 +242,9 @@ static void select_round_robin(jobq__scheduler *scheduler)
     }
 }
 
-/* Updates watch->has_work, unless the previous answer can be reused. `is_fetch` is true before a
- * fetch from the ordinary queues, and only then are answers reused. Returns 0 or an error code. */
-static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
+/* Updates watch->has_work, unless the previous answer can be reused. Returns 0 or an error
+ * code. */
+static int ask_store(jobq__scheduler *scheduler, bool allow_reuse)
 {
     jobq__active *active = scheduler->active;
     jobq_watch *watch = &active->watch;
@@ -230,40 +252,50 @@ static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
     int64_t duration_ms;
     int rc;
 
-    active->is_reused = is_fetch && start_ms < active->reuse_until_ms;
+    active->is_reused = allow_reuse && start_ms < active->reuse_until_ms;
     if (active->is_reused)
         return 0;
 
-    active->reuse_until_ms = 0;
+    discard_answer(active);
     active->is_from_wait = false;
-    /* During an outage, assume that all queues have work. If this extra call failed, the worker
-     * would skip the next one, which stores the outcomes of its finished jobs. */
+    /* While the store is failing, do not ask, and assume that all queues have work. An error here
+     * would cancel the fetch, and the fetch also stores the outcomes of finished jobs. */
     if (scheduler->input.outage.failures > 0) {
         memset(watch->has_work, true, watch->count * sizeof(bool));
         return 0;
     }
 
+    /* Keep the supervisor from taking a slow answer for a hung process. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_watch(scheduler->store, watch);
     duration_ms = jobq__clock_mono_ms() - start_ms;
-    if (rc == 0 && is_fetch && duration_ms >= SLOW_ANSWER_MS)
+    if (rc == 0 && allow_reuse && duration_ms >= SLOW_ANSWER_MS)
         active->reuse_until_ms =
             start_ms + duration_ms + jobq__min(REUSE_FACTOR * duration_ms, MAX_REUSE_MS);
     return rc;
 }
 
+static void select_queues_with_work(jobq__active *active)
+{
+    const bool *has_work = active->watch.has_work;
+    const size_t count = active->watch.count;
+
+    for (size_t position = find_flag(has_work, true, 0, count); position < count;
+         position = find_flag(has_work, true, position + 1, count))
+        active->selected[active->queue_indexes[position]] = true;
+}
+
+/* Takes the four steps at the top of this file. `is_fetch` is false if the worker is only about to
+ * poll the status of its queues, or to fetch from the hook queues. */
 int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
 {
     jobq__active *active = scheduler->active;
-    const bool *has_work = active->watch.has_work;
-    const size_t n = active->watch.count;
-    const int rc = ask_store(scheduler, is_fetch);
+    const int rc = ask_store(scheduler, /* allow_reuse */ is_fetch);
 
     if (rc < 0)
         return rc;
 
-    for (size_t k = find_flag(has_work, true, 0, n); k < n; k = find_flag(has_work, true, k + 1, n))
-        active->selected[active->queue_indexes[k]] = true;
+    select_queues_with_work(active);
     if (is_fetch)
         select_round_robin(scheduler);
     deactivate_unselected(active);
@@ -278,7 +310,7 @@ void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched)
     jobq__active *active = scheduler->active;
 
     if (scheduler->input.fetch.store_empty || active->is_from_wait)
-        active->reuse_until_ms = 0;
+        discard_answer(active);
     /* An inactive queue may have received a job since the reused answer, so the worker must fetch
      * again before it treats all queues as empty. */
     if (active->is_reused && fetched == 0)

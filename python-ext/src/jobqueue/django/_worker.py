@@ -62,25 +62,30 @@ class DjangoWorker(Worker):
     _limits_per_child = True  # --max-jobs and --max-time apply to each child process
 
     def __init__(self, backend: Backend, queue: Queue | None = None) -> None:
+        # setting() turns an error in its block into ImproperlyConfigured, naming that setting.
         with setting("DSN"):
             queue = backend.queue if queue is None else queue
         with setting("WORKER"):
             super().__init__(queue, **backend.options.get("WORKER", {}))
-        native = discover(backend.options.get("IMPORTS", ()))
-        task_queues = {
-            task.queue_name for task in declared.values() if task.backend == backend.alias
-        }
-        task_queues |= {task._declared.fixed.get("queue", "default") for task in native}
+
+        # discover() imports the task modules, which fills `declared` with Django's tasks by name.
+        native_tasks = discover(backend.options.get("IMPORTS", ()))
+        task_queues = _queues_of_tasks(backend, native_tasks)
         # queue_order is the QUEUES setting. If it is empty, Django allows any queue name.
         self._queues = backend.queue_order or sorted({"default", *task_queues})
-        served = self._set_pools(backend.options.get("POOLS", {})) or set(self._queues)
+        pool_queues = self._set_pools(backend.options.get("POOLS", {}))
+        served = pool_queues or set(self._queues)
         self.unserved_queues = sorted({*backend.queue_order, *task_queues} - served)
+
         self._limits = backend.options.get("LIMITS", ())
-        # Validate LIMITS by applying them to a throwaway store, if this build has one.
-        if "memory" in drivers():
-            with Queue("memory:") as scratch:
-                store_limits(scratch, self._limits)
-        self._register_tasks(backend, native)
+        _validate_limits(self._limits)
+
+        overrides = backend.options.get("TASK_OPTIONS", {})
+        _validate_task_options(overrides, native_tasks)
+        for task in native_tasks:
+            with _reporting_invalid_options(task.name, overrides):
+                self._register_native(task, {**task.options, **overrides.get(task.name, {})})
+        self._register_django_tasks(backend, overrides)
         self.on("queue.long_wait", partial(_report_long_wait, type(backend), backend.alias))
 
     def _set_pools(self, pools: dict[str, Any]) -> set[str]:
@@ -95,20 +100,7 @@ class DjangoWorker(Worker):
         self.pools({name: {**pool, "queues": queues[name]} for name, pool in pools.items()})
         return set(chain.from_iterable(queues.values()))
 
-    def _register_tasks(self, backend: Backend, native: list[Task[..., Any]]) -> None:
-        overrides = backend.options.get("TASK_OPTIONS", {})
-        names = declared.keys() | {task.name for task in native}
-        for name, options in overrides.items():
-            with setting("TASK_OPTIONS", name):
-                if name not in names:
-                    known = ", ".join(sorted(names))
-                    raise ValueError(f'there is no task "{name}"; the tasks are {known}')
-                if not isinstance(options, dict):
-                    raise TypeError(f"expected a dict of options, got {options!r}")
-        for task in native:
-            with _reporting_invalid_options(task.name, overrides):
-                self._register_native(task, {**task.options, **overrides.get(task.name, {})})
-
+    def _register_django_tasks(self, backend: Backend, overrides: dict[str, Any]) -> None:
         # When a task returns, its runner leaves the TaskResult here for _report_success().
         pending_results: dict[Job, Any] = {}
         self.on("job.processed", partial(_report_success, type(backend), pending_results))
@@ -132,17 +124,43 @@ class DjangoWorker(Worker):
         self.handle(task.name, task, task.version, **options)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
+        """Makes the stored concurrency and rate limits match LIMITS, and then runs the worker."""
         queues = queues or self._queues
         names = queues.split(",") if isinstance(queues, str) else queues
         with suppress(StoreError):  # the worker may start before its store
             remove_unlisted_limits(self.queue, self._limits, names)
         store_limits(self.queue, self._limits)
         _enable_health_checks()
-        connection_created.connect(_enable_connection_check)
-        for connection in connections.all(initialized_only=True):  # opened during an import
-            if connection.connection is not None and connection.get_autocommit():
-                _enable_connection_check(connection)
+        _abort_queries_of_killed_processes()
         return super()._run_worker(queues, overrides, output)
+
+
+def _queues_of_tasks(backend: Backend, native_tasks: list[Task[..., Any]]) -> set[str]:
+    """Returns the queues that the decorators of the backend's tasks and the native tasks name."""
+    queues: set[str] = {
+        task.queue_name for task in declared.values() if task.backend == backend.alias
+    }
+    queues |= {task._declared.fixed.get("queue", "default") for task in native_tasks}
+    return queues
+
+
+def _validate_limits(limits: Any) -> None:
+    """Checks the setting LIMITS by applying it to a throwaway store, if this build has one."""
+    if "memory" in drivers():
+        with Queue("memory:") as scratch:
+            store_limits(scratch, limits)
+
+
+def _validate_task_options(overrides: dict[str, Any], native_tasks: list[Task[..., Any]]) -> None:
+    """Checks that the setting TASK_OPTIONS maps the names of existing tasks to dicts."""
+    names = declared.keys() | {task.name for task in native_tasks}
+    for name, options in overrides.items():
+        with setting("TASK_OPTIONS", name):
+            if name not in names:
+                known = ", ".join(sorted(names))
+                raise ValueError(f'there is no task "{name}"; the tasks are {known}')
+            if not isinstance(options, dict):
+                raise TypeError(f"expected a dict of options, got {options!r}")
 
 
 def _reporting_invalid_options(
@@ -173,7 +191,15 @@ def _enable_health_checks() -> None:
     for connection in connections.all():
         if connection.settings_dict["AUTOCOMMIT"]:  # otherwise the check would begin a transaction
             connection.settings_dict["CONN_HEALTH_CHECKS"] = True
-            connection.health_check_enabled = True  # if it is open already
+            connection.health_check_enabled = True  # an open connection has read the setting
+
+
+def _abort_queries_of_killed_processes() -> None:
+    """Applies _enable_connection_check() to Django's open and future connections."""
+    connection_created.connect(_enable_connection_check)
+    for connection in connections.all(initialized_only=True):  # opened during an import
+        if connection.connection is not None and connection.get_autocommit():
+            _enable_connection_check(connection)
 
 
 def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
@@ -216,7 +242,7 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
 def _close_own_connections() -> str | None:
     """Rolls back and closes this thread's connections.
 
-    Returns the name of one on which the task had begun a transaction and left it open, or None.
+    Returns the name of a connection on which the task has left its own transaction open, or None.
     """
     # This runs in the main thread only in a test, whose connections must stay open.
     if threading.current_thread() is threading.main_thread():

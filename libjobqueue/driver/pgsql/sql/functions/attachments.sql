@@ -6,14 +6,15 @@
 -- To wait for a signal, a job stores the signal's key in job.awaited and becomes delayed. A client
 -- that writes this key ends the delay.
 --
--- Every change also updates the job's row. A concurrent acknowledgement or deletion of the job
--- therefore waits and then sees the change, or fails with a serialization error. Locks are taken in
--- the same order as elsewhere: the reservation, the job, and then its row in `delayed`.
+-- Every change also updates the job's row. Otherwise a transaction that deletes the job at the same
+-- time could miss a new attachment and leave it behind. To avoid deadlocks, locks are taken in the
+-- same order as elsewhere: the reservation, the job, and then its row in `delayed`.
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- `seq` is a job's primary key. `@.` stands for the schema, and ENTRY_POINT sets the search path
+-- and planner options. The other names in braces are constants. See ../queries/common.sql.
 
--- Makes a job available now if it is delayed until due_at, unless it also waits for a unique key
--- (is_successor). The caller has locked the job's row.
+-- Wakes a job that is delayed until due_at. A job that waits for another job's unique key
+-- (is_successor) stays delayed. The caller has locked the job's row.
 CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -22,12 +23,14 @@ BEGIN
     DELETE FROM @.delayed d WHERE NOT d.is_successor AND d.due = due_at AND d.seq = job_seq
     RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
     IF FOUND THEN
+        -- The new due time is now. An overdue job keeps its earlier time, and so its position.
         due_at := least(due_at, now_ms);
         UPDATE @.job j SET available_at = due_at WHERE j.seq = job_seq;
+        -- Make the job ready or, if it has a group, let it wait for the group's limits.
         PERFORM @.add_entry(
             job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
-        -- Workers resume scanning after the last job that they took, and could miss an overdue job.
-        -- Make them scan from the start.
+        -- Workers scan ready jobs by due time, and resume near the last job that they took. A job
+        -- that is overdue by more than LATE_MS could lie before that point, so restart their scans.
         IF due_at < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
         END IF;
@@ -41,8 +44,8 @@ END $$;
 -- - A client passes job_id and a NULL worker_id. The result is ENOTFOUND if the job is missing, or
 --   if a write finds it done.
 --
--- A NULL in new_values deletes its key. With only_new, the result is EEXISTS and nothing is written
--- if one of the keys exists. With no_wait, a locked job raises an error.
+-- keys[i] is set to new_values[i], or deleted if that is NULL. With only_new, the result is EEXISTS
+-- and nothing is written if one of the keys exists. With no_wait, a locked job raises an error.
 --
 -- The first row has the result (0 for success), the time and the value of awaited_key. With
 -- read_all, the attachments follow in key order.
@@ -54,16 +57,19 @@ CREATE OR REPLACE FUNCTION @.attachments(
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     has_writes boolean := cardinality(keys) > 0;
+    -- The call writes attachments, or a worker asks to wait for a key.
     is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
     job record;
 BEGIN
-    -- Find the job, and lock it if it will change.
+    -- Identify the job. job_seq becomes NULL for an unknown id or a lost reservation.
     result := 0;
     IF worker_id IS NULL THEN
         job_seq := @.find_seq(job_id, queue_name);
     ELSIF NOT @.lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
     END IF;
+
+    -- Read the job, and lock it if it will change.
     IF no_wait THEN
         SET LOCAL lock_timeout = '10ms';
     END IF;
@@ -72,12 +78,13 @@ BEGIN
         WHERE j.seq = job_seq AND j.state <> {DONE} FOR NO KEY UPDATE;
         SET LOCAL lock_timeout TO DEFAULT;
     ELSE
-        -- Only the lock on the reservation is written, so the commit need not wait for the disk.
+        -- PostgreSQL treats the row lock on the reservation as a write. No data changes, so the
+        -- commit need not wait for the disk.
         SET LOCAL synchronous_commit = off;
         SELECT j.queue INTO job FROM @.job j WHERE j.seq = job_seq;
     END IF;
 
-    -- Reject the call if the job is gone or a key is not new.
+    -- Reject the call if the job was not found, or if only_new meets an existing key.
     IF NOT FOUND OR job.queue <> queue_name THEN
         result := CASE WHEN worker_id IS NULL THEN {ENOTFOUND} ELSE {ELEASE} END;
     ELSIF only_new THEN
@@ -85,7 +92,8 @@ BEGIN
             SELECT FROM @.attachment a
             WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, k.key) LIMIT 1) existing;
         IF FOUND THEN
-            -- The caller will rely on the existing key, so it must have reached the standbys.
+            -- A client that repeats a signal takes EEXISTS to mean that the signal is safe. Wait
+            -- until the synchronous standbys have the key, or a failover could lose it.
             PERFORM @.await_standbys();
             result := {EEXISTS};
         END IF;
@@ -96,6 +104,7 @@ BEGIN
         RETURN;
     END IF;
 
+    -- Write the attachments.
     FOR i IN 1 .. cardinality(keys) LOOP
         IF new_values[i] IS NULL THEN
             DELETE FROM @.attachment a
@@ -107,11 +116,13 @@ BEGIN
         END IF;
     END LOOP;
 
-    -- Begin or end the job's wait for a key.
+    -- Look up the awaited key. item_value, an output column, stays NULL if the key is missing.
     IF awaited_key IS NOT NULL THEN
         SELECT a.value INTO item_value FROM @.attachment a
         WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
     END IF;
+
+    -- Begin or end the job's wait. A CASE without a match gives NULL: the job awaits nothing.
     IF is_change THEN
         UPDATE @.job j SET
             has_attachments = j.has_attachments OR has_writes,
@@ -121,6 +132,7 @@ BEGIN
                 -- A client's write leaves the wait in place, unless it writes the awaited key.
                 WHEN j.awaited <> ALL (keys) THEN j.awaited END
         WHERE j.seq = job_seq;
+        -- Wake the job if a client has written the key that it awaited before this call.
         IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
             PERFORM @.end_delay(job_seq, job.available_at, now_ms);
         END IF;

@@ -1,23 +1,28 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts jobs. push.c calls push_plain() for one ordinary job, push_single() for any other single
--- job, and push_items() for a batch. Applications call add_message() and push_message() in their
--- own transactions.
+-- The stored functions that insert jobs:
 --
--- The owner of a unique key is the live job that has the key and no `predecessor` to wait for. The
--- `result` of a push is one of:
+--   push_plain          the fast path for one job without special options
+--   push_single         any one job
+--   push_items          a batch
+--   push_one            the insert and conflict handling that push_single and push_items share
+--   push_failure_hooks  the internal jobs that run `failed` callbacks
+--   push_message        a push in the application's own transaction
+--   add_message         a request in such a transaction, which a worker carries out later
+--
+-- A job is a row of `job`, and an entry that makes it ready, delayed or blocked. A due job that has
+-- a group, such as a tenant, is blocked until the group's limits let it run.
+--
+-- Among the {LIVE} (unfinished) jobs of a queue, only one can own a unique key. Another may wait
+-- for the key, and then has a `predecessor`. The `result` of a push is one of:
 -- - PUSH_STORED: the job was inserted.
 -- - PUSH_CONFLICT: nothing was stored, because the job owner_id owns the key.
 -- - PUSH_REPLACED: the job owner_id was overwritten. If the owner is running, the push becomes a
 --   new job that waits for the key, and owner_id is the pushed id.
 -- - EEXISTS or EFULL: the id exists, or the queue is at its capacity.
 --
--- A rank is the sort key that encodes the priority. A job with a group is blocked until the group's
--- limits let it run. A journaled job reports its end to its flow (chain, batch or graph), a tracked
--- job keeps its result, and dedup_ms is how long the id stays taken after the job has ended.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- `@.` stands for the schema, and ENTRY_POINT sets the search path and planner options. The other
+-- names in braces are constants. See ../queries/common.sql.
 
 -- Returns when a job is due. `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
@@ -25,10 +30,15 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
 $$;
 
--- Stores one job and resolves conflicts.
---   remaining: free capacity of the queue, or NULL for unlimited
---   max_wait:  NULL keeps the owner of the unique key. Otherwise the owner is replaced and
---              postponed by at most this long, where 0 means no limit.
+-- Stores one job and resolves conflicts. The caller updates the queue's size and wakes workers.
+--   job_rank:     the priority as a sort key
+--   key:          the unique key, or NULL
+--   is_journaled: the job's end is reported to its flow (a chain, batch or graph of jobs)
+--   is_tracked:   the job's result is kept
+--   job_dedup_ms: how long the id stays taken after the job has ended
+--   remaining:    the free capacity of the queue, or NULL for unlimited
+--   max_wait:     NULL makes a taken unique key a conflict. Otherwise the push replaces the key's
+--                 owner, as in debouncing, and postpones it by at most this long (0 = no limit).
 CREATE OR REPLACE FUNCTION @.push_one(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
@@ -74,11 +84,11 @@ BEGIN
                 AND j.state = {LIVE} AND j.predecessor IS NULL;
         END IF;
 
-        -- `result` is NULL if no conflicting job was found. Unless the queue is full, the loop then
-        -- repeats, as it does for PUSH_RETRY.
+        -- If no conflicting job was found, either the queue is full or that job has just ended.
         IF result IS NULL AND remaining <= 0 THEN
             result := {EFULL};
         END IF;
+        -- Try again after NULL, and after PUSH_RETRY, with which replace() reports a race.
         IF result <> {PUSH_RETRY} THEN
             RETURN;
         END IF;
@@ -88,6 +98,7 @@ BEGIN
 END $$;
 
 -- Pushes one job with push_one(), counts it against the queue's capacity, and wakes a worker.
+-- from_application says that the call is part of the application's own transaction.
 CREATE OR REPLACE FUNCTION @.push_single(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
@@ -101,18 +112,19 @@ DECLARE
     remaining bigint := @.remaining_capacity(queue_name, 1);
     pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
         due_at, key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms,
-        -- An application's journaled job belongs to a flow, whose creator has checked the capacity.
+        -- When an application creates a flow in its transaction, the capacity is checked first.
+        -- The flow's (journaled) jobs are therefore pushed without a limit.
         CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
 BEGIN
     result := pushed.result;
     owner_id := pushed.owner_id;
     IF result IN ({PUSH_CONFLICT}, {EEXISTS}) THEN
-        -- The existing job may come from an earlier attempt of this push, and may not have reached
-        -- the synchronous standbys. The client will rely on that job, so do not answer until it has
-        -- reached them.
+        -- The client may be repeating a push whose reply was lost, and will now assume that the job
+        -- is safe. Wait until the synchronous standbys have the job, or a failover could lose it.
         PERFORM @.await_standbys();
     ELSIF result IN ({PUSH_STORED}, {PUSH_REPLACED}) THEN
-        -- If the push has added a job, count it against the capacity.
+        -- Count an added job against the capacity. A replacement adds a job only if the owner is
+        -- running, in which case owner_id is the pushed id.
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
@@ -152,12 +164,17 @@ BEGIN
 END $$;
 
 -- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
--- An array with one element applies to all items. `delays`, `times` and `dedups_ms` may be empty,
--- and `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
 --
--- An INSERT waits for a transaction that is changing the owner of its unique key, such as one that
--- completes that job for an application. With check_keys_first, the item conflicts with that owner
--- at once. kv_commit() needs this, because the queue's limits and schedules would wait with it.
+-- The arrays are parallel, and hold the arguments of push_one() for each item, except that:
+-- - a value that all items share, such as the queue, may be passed as an array of one element;
+-- - an item is due at times[i] or, if that is 0, after delays[i];
+-- - `delays`, `times` and `dedups_ms` may be empty, and `max_waits` NULL, if no item uses them;
+-- - `flags` holds the ITEM_* bits.
+--
+-- check_keys_first avoids a lock wait. Suppose that an application has completed a unique job in a
+-- transaction that is still open. An INSERT with the same key would wait for that transaction, so
+-- this option looks the key up first and reports a conflict at once. kv_commit() uses the option,
+-- because no schedule of the queue can fire and no blocked job can start while it waits.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
@@ -168,6 +185,7 @@ DECLARE
     now_ms bigint := @.now_ms();
     has_delays boolean := delays <> '{}' OR times <> '{}';
     earliest bigint := now_ms;
+    -- The value that all items share, or NULL if each item has its own.
     common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
     common_name text := CASE WHEN cardinality(names) = 1 THEN names[1] END;
     common_version int := CASE WHEN cardinality(versions) = 1 THEN versions[1] END;
@@ -177,8 +195,10 @@ DECLARE
     common_group bytea := CASE WHEN cardinality(group_names) = 1 THEN group_names[1] END;
     common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
     has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
+    -- The inserted jobs that are due, but must wait for the limits of their group.
     seqs_to_block bigint[];
     item_flags smallint;
+    -- The batch's queues that have a capacity.
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
@@ -219,6 +239,7 @@ BEGIN
                 INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
                 SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
+            -- A batch without delays and groups needs neither value, and skips this scan.
             SELECT coalesce(min(n.available_at), now_ms),
                 array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
             INTO earliest, seqs_to_block FROM inserted n WHERE has_delays OR has_groups;
@@ -237,6 +258,7 @@ BEGIN
             SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
+            -- Report a taken unique key without trying the INSERT, which might have to wait.
             IF check_keys_first AND max_waits[i] IS NULL THEN
                 RETURN QUERY SELECT i, {PUSH_CONFLICT}, j.id FROM @.job j
                 WHERE j.queue = coalesce(common_queue, queues[i])
@@ -244,6 +266,8 @@ BEGIN
                     AND j.state = {LIVE} AND j.predecessor IS NULL;
                 CONTINUE WHEN FOUND;
             END IF;
+
+            -- Push the item. For a queue without a capacity, remaining[limited_index] is NULL.
             limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
             item_flags := coalesce(common_flags, flags[i]);
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
@@ -257,6 +281,8 @@ BEGIN
                 CASE WHEN item_flags & {ITEM_IGNORES_CAPACITY} = 0
                     THEN remaining[limited_index] END,
                 max_waits[i], now_ms) p;
+
+            -- Count an added job against the capacity, as push_single() does.
             IF limited_index IS NOT NULL
                 AND (result = {PUSH_STORED} OR (result = {PUSH_REPLACED} AND owner_id = ids[i]))
             THEN
@@ -266,26 +292,32 @@ BEGIN
                 RETURN NEXT;
             END IF;
         END LOOP;
+
+        -- Record how many jobs each of limited_queues has gained.
         INSERT INTO @.size_delta (queue, delta)
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
-        -- Each job that became blocked has written an event. Combine them into one per group.
+        -- push_one() has announced each blocked job to the workers with a row in `journal`. Combine
+        -- these rows into one per group.
         PERFORM @.merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
         -- As in push_single(), a conflicting job must be replicated before it is reported.
         PERFORM @.await_standbys();
     END IF;
 
-    -- If the batch contains delayed jobs, every listener has to update its timer.
+    -- Wake one idle worker per job. If there are delayed jobs, a count of NULL wakes all idle
+    -- workers, because each has to update its timer.
     PERFORM @.notify_queue(q, earliest, now_ms,
         CASE WHEN NOT has_delays THEN cardinality(ids) END)
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
--- Inserts the internal jobs that run the `failed` callbacks of dead jobs. Each takes HOOK_NUMBERS
--- elements of `numbers` and HOOK_STRINGS of `strings`. Its HOOK_POSITION says which job of the
--- caller's request it belongs to. It is inserted only if that is in `positions`, the list of those
--- that took effect.
+-- Inserts failure hooks, the internal jobs that run the `failed` callbacks of dead jobs.
+--
+-- A request that makes jobs dead brings their hooks along, flattened into two arrays. Each hook has
+-- HOOK_NUMBERS elements of `numbers` and HOOK_STRINGS elements of `strings`, and the other HOOK_*
+-- constants are offsets into these. HOOK_POSITION holds the position of the hook's job in the
+-- request. `positions` lists the jobs that really became dead, and only their hooks are inserted.
 CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
@@ -331,6 +363,7 @@ CREATE OR REPLACE FUNCTION @.push_message(
     dedup_ms bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+    -- The formula converts the priority to a rank, as jobq__sql_rank() does in C.
     pushed record := @.push_single(message_id, queue, name, version,
         2 * ({TOP_PRIORITY} - priority) + 1, due, NULL, header, body, NULL, job_group,
         is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);
