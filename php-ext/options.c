@@ -79,11 +79,39 @@ static jobq_token token_of(zval *value)
     return (jobq_token){.kind = JOBQ_MAP}; /* no option is a map, so this gives a type error */
 }
 
+/* Throws if the library has rejected `value`. The library sets `expected`, as in "a number", only
+ * if the value has the wrong type. */
+static zend_result check_accepted(int rc, const char *name, const char *expected, zval *value)
+{
+    if (expected) {
+        return php_jobq_throw_type("%s: expected %s, got %s", name, expected,
+                                   zend_zval_type_name(value));
+    }
+    return php_jobq_check(rc);
+}
+
+static zend_result add_list_elements(jobq_conf *conf, const char *name, HashTable *list)
+{
+    zval *element;
+    ZEND_HASH_FOREACH_VAL (list, element) {
+        const char *expected = NULL;
+        ZVAL_DEREF(element);
+        const jobq_token token = token_of(element);
+        const int rc = jobq_conf_add_value(conf, name, &token, &expected);
+        if (rc < 0) {
+            return check_accepted(rc, name, expected, element);
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+/* Sets one option. Throws if its name or value is invalid. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
 {
-    const char *expected; /* the library sets this only for a wrong type, as in "a number" */
+    const char *expected;
     ZVAL_DEREF(value);
-    jobq_token token = token_of(value);
+    const jobq_token token = token_of(value);
     const bool is_interval = Z_TYPE_P(value) == IS_OBJECT && token.kind == JOBQ_DOUBLE;
     /* The option `at` would take the interval's seconds for a Unix time. */
     if (is_interval && strcmp(name, "at") == 0) {
@@ -91,24 +119,14 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     }
 
     /* Numbers often come from the environment, as strings. */
-    int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);
+    const int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);
     if (rc == 0 && token.kind == JOBQ_LIST) {
-        HashTable *list = Z_ARRVAL_P(value);
-        ZEND_HASH_FOREACH_VAL (list, value) {
-            ZVAL_DEREF(value);
-            token = token_of(value);
-            rc = jobq_conf_add_value(conf, name, &token, &expected);
-            if (rc < 0) {
-                break;
-            }
-        }
-        ZEND_HASH_FOREACH_END();
+        return add_list_elements(conf, name, Z_ARRVAL_P(value));
     }
-    return expected ? php_jobq_throw_type("%s: expected %s, got %s", name, expected,
-                                          zend_zval_type_name(value))
-                    : php_jobq_check(rc);
+    return check_accepted(rc, name, expected, value);
 }
 
+/* Returns an array key as a C string, or NULL after throwing. `name` is NULL for an integer key. */
 const char *php_jobq_option_name(const zend_string *name)
 {
     if (name && strlen(ZSTR_VAL(name)) == ZSTR_LEN(name)) {
@@ -151,6 +169,8 @@ jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
     return conf;
 }
 
+/* Builds an option set from a method's parameters. `names` ends with NULL, and values[i] is NULL if
+ * that argument was omitted. */
 jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values)
 {
     jobq_conf *conf = php_jobq_conf_new(scope, NULL, NULL);
@@ -168,6 +188,8 @@ zend_result php_jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms
     return php_jobq_check(jobq_seconds_to_ms(seconds, name, ms_out));
 }
 
+/* Converts a PHP list to the C strings names->names. names->list keeps the PHP strings alive until
+ * php_jobq_names_free. `argument` names the list in errors. */
 zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument)
 {
     zval *item;
@@ -189,23 +211,24 @@ zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const 
     return SUCCESS;
 }
 
-/* Reads queue names from `comma_list`, such as "high, low", or from `list` if that is NULL. */
+/* Reads queue names, given either as an array or as a string such as "high, low". */
 zend_result php_jobq_queue_names_read(php_jobq_names *names, HashTable *list,
                                       zend_string *comma_list)
 {
     zval parts, *part;
-    array_init(&parts);
-    if (comma_list) {
-        php_explode(ZSTR_CHAR(','), comma_list, &parts, ZEND_LONG_MAX);
-        list = Z_ARRVAL(parts);
+    if (!comma_list) {
+        return php_jobq_strings_read(names, list, "queues");
     }
+
+    array_init(&parts);
+    php_explode(ZSTR_CHAR(','), comma_list, &parts, ZEND_LONG_MAX);
     ZEND_HASH_FOREACH_VAL (Z_ARRVAL(parts), part) {
         zend_string *trimmed = php_trim(Z_STR_P(part), " ", 1, /* both ends */ 3);
         zval_ptr_dtor(part);
         ZVAL_STR(part, trimmed);
     }
     ZEND_HASH_FOREACH_END();
-    const zend_result result = php_jobq_strings_read(names, list, "queues");
+    const zend_result result = php_jobq_strings_read(names, Z_ARRVAL(parts), "queues");
     zval_ptr_dtor(&parts);
     return result;
 }
@@ -240,6 +263,7 @@ static int visit_current(zend_object_iterator *iterator, void *argument)
     return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
 }
 
+/* Calls `visit` for each element of an array or Traversable, until an exception is thrown. */
 void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state)
 {
     zend_string *name;

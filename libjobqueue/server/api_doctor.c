@@ -49,33 +49,39 @@ static void write_finding(void *user_data, const jobq_finding *finding)
     jobq__json_close(report->json, '}');
 }
 
-/* Runs the checks and writes their findings. They take job counts from `sampler`, or from the store
- * if that is NULL. If `only_finding` is not NULL, it is written and no checks run. */
-static int write_report(jobq__request *request, const jobq_finding *only_finding,
-                        jobq__sampler *sampler)
+static doctor_report begin_report(jobq__json *json, jobq__sampler *sampler)
 {
-    doctor_report report = {.json = request->json, .sampler = sampler};
+    jobq__json_open(json, "findings", '[');
+    return (doctor_report){.json = json, .sampler = sampler};
+}
 
-    jobq__json_open(report.json, "findings", '[');
-    if (only_finding)
-        write_finding(&report, only_finding);
-    else /* The result is ignored, because a store error also becomes a finding. */
-        jobq_queue_doctor_with_stats(request->queue, sampler ? get_sampled_stats : NULL,
-                                     write_finding, &report);
-    jobq__json_close(report.json, ']');
-    jobq__json_int(report.json, "problems", report.problems);
-    jobq__json_bool(report.json, "complete", true);
+static void end_report(const doctor_report *report)
+{
+    jobq__json_close(report->json, ']');
+    jobq__json_int(report->json, "problems", report->problems);
+    jobq__json_bool(report->json, "complete", true);
+}
+
+/* Runs the checks and writes their findings. Without a `sampler`, the checks count the jobs in the
+ * store. */
+static void run_checks(jobq__request *request, jobq__sampler *sampler)
+{
+    doctor_report report = begin_report(request->json, sampler);
+
+    /* The result is ignored, because a store error also becomes a finding. */
+    jobq_queue_doctor_with_stats(request->queue, sampler ? get_sampled_stats : NULL, write_finding,
+                                 &report);
+    end_report(&report);
+}
+
+/* The task of the background thread. */
+int jobq__api_write_findings(jobq__request *request)
+{
+    run_checks(request, /* sampler */ NULL);
     return 0;
 }
 
-int jobq__api_write_findings(jobq__request *request)
-{
-    return write_report(request, /* only_finding */ NULL, /* sampler */ NULL);
-}
-
-/* Replies for an embedded dashboard. The checks take about as long as the sampler last needed to
- * count all queues (pass_ms). If that is too long, the reply refers to the command instead. */
-static int check_during_request(jobq__request *request, bool refresh)
+static void report_store_too_large(jobq__request *request)
 {
     static const jobq_finding too_large = {
         .severity = JOBQ_FINDING_NOTE,
@@ -83,14 +89,35 @@ static int check_during_request(jobq__request *request, bool refresh)
         .text = "the store is too large to check during a web request",
         .advice = "run the command \"jobqueue doctor\"",
     };
-    jobq__sampler *sampler = request->server->sampler;
+    doctor_report report = begin_report(request->json, /* sampler */ NULL);
+
+    write_finding(&report, &too_large);
+    end_report(&report);
+}
+
+/* The checks take about as long as the sampler's last pass, in which it counted all queues. */
+static bool are_checks_too_slow(jobq__sampler *sampler)
+{
     const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
     const bool is_slow = snapshot->is_store_up && snapshot->pass_ms >= MAX_COUNTING_MS;
 
     jobq__sampler_unlock(sampler);
+    return is_slow;
+}
+
+/* Replies for an embedded dashboard. */
+static int check_during_request(jobq__request *request, bool refresh)
+{
+    jobq__sampler *sampler = request->server->sampler;
+    const bool is_too_slow = are_checks_too_slow(sampler);
+    const bool uses_cached_counts = !refresh && jobq__sampler_is_store_large(sampler);
+
     jobq__json_time(request->json, "sampled_at", jobq__clock_wall_ms());
-    return write_report(request, is_slow ? &too_large : NULL,
-                        !refresh && jobq__sampler_is_store_large(sampler) ? sampler : NULL);
+    if (is_too_slow)
+        report_store_too_large(request);
+    else
+        run_checks(request, uses_cached_counts ? sampler : NULL);
+    return 0;
 }
 
 static int get_doctor(jobq__request *request)

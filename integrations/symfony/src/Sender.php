@@ -19,13 +19,13 @@ use Symfony\Component\Messenger\Exception\TransportException;
  * - If the store (jobqueue's tables) is in Doctrine's database, the push is a part of the transaction. It goes through
  *   a "view", the Queue object that Queue::using() returns for a connection.
  * - Otherwise it happens at once or, with the option after_commit, after the commit.
- * - In a test's store in memory, it happens at once under a number, its label, by which a rollback undoes it.
+ * - Tests may use a store in memory instead of the database. The push then happens at once, and a rollback undoes it.
  *
  * @internal
  */
 final class Sender
 {
-    /** Static, because labels must be unique among all transports that share a store in memory. */
+    /** Numbers the writes for undoOnRollback(). It is static because several transports can share a store in memory. */
     private static int $lastLabel = 0;
 
     /** @var array<int, Queue> the store's views, by the object id of their connection */
@@ -36,7 +36,7 @@ final class Sender
 
     /**
      * @param string|null $connectionName the Doctrine connection that the DSN names
-     * @param string $schema that of the store, if it is in PostgreSQL
+     * @param string $schema the PostgreSQL schema of the store's tables
      * @param bool $emulatesDatabase whether a store in memory stands for Doctrine's database, as it does in tests
      */
     public function __construct(
@@ -53,21 +53,32 @@ final class Sender
      * Pushes a job now or after the commit, and returns its id.
      *
      * @param array<string, mixed> $options arguments of Queue::push()
-     * @param bool $independent whether to push at once, outside any transaction. The copy of a failed message must not
-     *     roll back, because its original is deleted.
+     * @param bool $independent whether to push at once, outside any transaction. Messenger retries a failed message by
+     *     sending a copy and deleting the original, so a rollback of the copy would lose the message.
      */
     public function push(string $name, mixed $payload, array $options, bool $independent): string
     {
-        if ($this->emulatesDatabase && !$independent) {
+        if ($independent) {
+            return $this->pushTo($this->store, $name, $payload, $options);
+        }
+        if ($this->emulatesDatabase) {
             return $this->undoOnRollback(fn() => $this->pushTo($this->store, $name, $payload, $options));
         }
-        $queue = $independent ? $this->store : $this->view();
-        if ($queue || !$this->afterCommit) {
-            return $this->pushTo($queue ?? $this->store, $name, $payload, $options);
+        $view = $this->view();
+        if ($view) {
+            return $this->pushTo($view, $name, $payload, $options);
         }
 
-        // The push may happen after this method has returned, so the id is chosen here. Without an open transaction,
-        // the callback runs at once, and replaces it by the id that the push returns.
+        return $this->afterCommit
+            ? $this->pushAfterCommit($name, $payload, $options)
+            : $this->pushTo($this->store, $name, $payload, $options);
+    }
+
+    /** @param array<string, mixed> $options */
+    private function pushAfterCommit(string $name, mixed $payload, array $options): string
+    {
+        // The caller needs an id before the commit, so the id is chosen here. If no transaction is open, the callback
+        // runs at once, and the caller gets the push's result instead, such as the id of an existing unique job.
         $id = bin2hex(random_bytes(16));
         $this->connections->afterCommit(function () use ($name, $payload, $options, &$id): void {
             try {
@@ -80,7 +91,7 @@ final class Sender
         return $id;
     }
 
-    /** Sends a signal, in the open transaction on the store's database if there is one. */
+    /** Sends a signal (a value that a job can wait for), in the store's open transaction if there is one. */
     public function signal(string $id, string $name, mixed $value, ?string $key): bool
     {
         $send = fn() => ($this->view() ?? $this->store)->signal($id, $name, $value, key: $key);
@@ -145,6 +156,7 @@ final class Sender
      */
     private function undoOnRollback(\Closure $write): mixed
     {
+        // The store records the following writes under this label, until the label is reset to 0.
         $label = ++self::$lastLabel;
         QueueInternals::labelWrites($this->store, $label);
         $this->connections->onRollback(fn() => QueueInternals::undoWrites($this->store, $label));
@@ -158,7 +170,7 @@ final class Sender
     /** @param array<string, mixed> $options */
     private function pushTo(Queue $queue, string $name, mixed $payload, array $options): string
     {
-        // A retry stays in the trace of the first dispatch, so it needs no span of its own.
+        // A retried message already has the traceparent of its first dispatch, and gets no span of its own.
         if ($this->tracing && !isset(((array) $options['context'])['traceparent'])) {
             $queue = $this->traced[spl_object_id($queue)] ??= new TracedQueue($queue);
         }

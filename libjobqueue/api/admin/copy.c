@@ -56,70 +56,70 @@ typedef struct {
     int64_t unfinished_copy_at_ms; /* when an earlier copy to the target began; 0 = none */
     int64_t started_at_ms;         /* on the source's clock */
     jobq_batch abandoned;          /* the jobs that the source's expired workers have reserved */
-
-    /* The store and queue that are being read, and the current page. */
-    jobq__store *store;
-    jobq_slice queue;
-    jobq_batch page;
-    copy_pass pass;
-    jobq__sorted_jobs sorted;
-    bool has_successors;     /* an earlier pass has seen a job for PASS_SUCCESSORS */
-    jobq__contents contents; /* the running totals of count_idle_store */
 } copy_state;
 
-/* Handles copier->queue or copier->page. Returns 0, or an error code that ends the iteration. */
-typedef int visitor(copy_state *copier);
+/* One queue of the source or of the target. */
+typedef struct {
+    jobq__store *store;
+    jobq_slice name;
+} stored_queue;
+
+/* A visitor returns 0, or an error code that ends the iteration. */
+typedef int queue_visitor(stored_queue queue, void *context);
+typedef int job_page_visitor(jobq_batch *page, void *context);
+typedef int key_page_visitor(stored_queue queue, jobq_kv_range *page, void *context);
 
 /* ---- reading a store ------------------------------------------------------------------------- */
 
-static int visit_queues(copy_state *copier, jobq__store *store, visitor *visit)
+static int visit_queues(jobq__store *store, queue_visitor *visit, void *context)
 {
     jobq_batch queues = {0};
     int rc = jobq__store_all_queues(store, &queues);
 
-    copier->store = store;
-    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next) {
-        copier->queue = record->queue;
-        rc = visit(copier);
-    }
+    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
+        rc = visit((stored_queue){store, record->queue}, context);
     jobq__batch_free(&queues);
     return rc;
 }
 
-/* Reads each page of the jobs in a state into copier->page, and calls `visit`. With `keys_only`,
- * the jobs come without payloads, errors and histories. */
-static int visit_state(copy_state *copier, uint8_t state, bool keys_only, visitor *visit)
+/* Calls `visit` for each page of the jobs in a state. With `keys_only`, the jobs come without
+ * payloads, errors and histories. */
+static int visit_state(stored_queue queue, uint8_t state, bool keys_only, job_page_visitor *visit,
+                       void *context)
 {
-    jobq_list_params list = {.queue = copier->queue,
+    jobq_batch page = {0};
+    jobq_list_params list = {.queue = queue.name,
                              .state = state,
                              .limit = PAGE_ITEMS,
                              .keys_only = keys_only,
-                             .out = &copier->page};
+                             .out = &page};
     int rc;
 
     do {
-        jobq_batch previous = copier->page; /* holds the cursor */
+        jobq_batch previous = page; /* owns the cursor list.after */
 
-        copier->page = (jobq_batch){0};
-        rc = jobq__store_list(copier->store, &list);
+        page = (jobq_batch){0};
+        rc = jobq__store_list(queue.store, &list);
         jobq__batch_free(&previous);
-        rc = rc ? rc : visit(copier);
+        rc = rc ? rc : visit(&page, context);
         list.after = list.next;
     } while (rc == 0 && list.after.p);
+    jobq__batch_free(&page);
     return rc;
 }
 
 /* Calls visit_state for all states but those in the mask `skipped_states`. A delayed job is listed
  * as ready once it is due. Delayed jobs come first, so such a job may be visited twice, but is
  * never missed. */
-static int visit_jobs(copy_state *copier, unsigned skipped_states, bool keys_only, visitor *visit)
+static int visit_jobs(stored_queue queue, unsigned skipped_states, bool keys_only,
+                      job_page_visitor *visit, void *context)
 {
     static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DEAD, JOBQ_DONE};
     int rc = 0;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++)
         if (!(skipped_states & JOBQ_STATE_BIT(states[i])))
-            rc = visit_state(copier, states[i], keys_only, visit);
+            rc = visit_state(queue, states[i], keys_only, visit, context);
     return rc;
 }
 
@@ -128,40 +128,34 @@ static bool can_have_keys(jobq_slice queue)
     return !jobq__queue_is_internal(queue) || jobq__slice_equal(queue, JOBQ__INDEX_QUEUE);
 }
 
-typedef enum { COUNT_KEYS, COPY_KEYS, DELETE_KEYS } key_action;
-
-/* Counts, copies or deletes the key-value records of the current queue. The range of keys starts
- * after the marker, which sorts before all others. */
-static int visit_keys(copy_state *copier, key_action action)
+/* Calls `visit` for each page of the queue's key-value records. The range of keys starts after the
+ * marker, which sorts before all other keys. */
+static int visit_keys(stored_queue queue, key_page_visitor *visit, void *context)
 {
     char from[JOBQ_KV_MAX_KEY + 1] = {JOBQ__KEY_COPY + 1};
+    jobq_batch memory = {0};
     jobq_kv_range range = {.from = {from, 1}, .to = {"\xff", 1}, .limit = JOBQ_KV_MAX_ITEMS};
-    jobq_kv_read read = {.queue = copier->queue,
+    jobq_kv_read read = {.queue = queue.name,
                          .ranges = &range,
                          .range_count = 1,
                          .max_bytes = PAGE_BYTES,
-                         .out = &copier->page};
+                         .out = &memory};
     int rc;
 
-    while ((rc = jobq__store_kv_read(copier->store, &read)) == 0 && range.count > 0) {
-        jobq_kv_commit commit = {
-            .queue = copier->queue, .writes = range.items, .write_count = range.count};
+    while ((rc = jobq__store_kv_read(queue.store, &read)) == 0 && range.count > 0) {
         const jobq_slice last = range.items[range.count - 1].key;
 
         /* The next page starts at the smallest key after `last`, which is `last` plus a NUL. */
         range.from.n = (size_t)jobq__min((int64_t)last.n, JOBQ_KV_MAX_KEY);
         memcpy(from, last.p, range.from.n);
         from[range.from.n++] = '\0';
-        for (size_t i = 0; i < range.count && action == DELETE_KEYS; i++)
-            range.items[i].value = jobq__slice(NULL, 0); /* writing NULL deletes the key */
-        if (action == COUNT_KEYS)
-            copier->contents.records += (int64_t)range.count;
-        else
-            rc = jobq__store_kv_commit(copier->target, &commit);
+
+        rc = visit(queue, &range, context);
         if (rc < 0)
             break;
-        jobq__batch_reset(&copier->page);
+        jobq__batch_reset(&memory);
     }
+    jobq__batch_free(&memory);
     return rc;
 }
 
@@ -170,18 +164,18 @@ static int visit_keys(copy_state *copier, key_action action)
  *
  * A journal cannot be read in pages, because its usual reader deletes what it has read. So this
  * function raises the limit until everything fits. */
-static int read_journal(copy_state *copier, jobq_kv_read *read)
+static int read_journal(stored_queue queue, jobq_batch *memory, jobq_kv_read *read)
 {
     for (size_t limit = JOBQ_KV_MAX_ITEMS;; limit *= 8) {
         int rc;
 
-        *read = (jobq_kv_read){.queue = copier->queue,
+        *read = (jobq_kv_read){.queue = queue.name,
                                .max_entries = limit,
                                .max_arrivals = limit,
                                .max_bytes = SIZE_MAX,
-                               .out = &copier->page};
-        jobq__batch_reset(&copier->page);
-        rc = jobq__store_kv_read(copier->store, read);
+                               .out = memory};
+        jobq__batch_reset(memory);
+        rc = jobq__store_kv_read(queue.store, read);
         if (rc < 0 || (read->entry_count < limit && read->arrival_count < limit))
             return rc;
     }
@@ -189,60 +183,72 @@ static int read_journal(copy_state *copier, jobq_kv_read *read)
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-static int count_done_jobs(copy_state *copier)
+static int count_done_jobs(jobq_batch *page, void *context)
 {
-    copier->contents.done += (int64_t)copier->page.count;
+    jobq__contents *contents = context;
+
+    contents->done += (int64_t)page->count;
     return 0;
 }
 
-static int count_queue(copy_state *copier)
+static int count_keys(stored_queue queue, jobq_kv_range *page, void *context)
 {
+    jobq__contents *contents = context;
+
+    (void)queue;
+    contents->records += (int64_t)page->count;
+    return 0;
+}
+
+static int count_queue(stored_queue queue, void *context)
+{
+    jobq__contents *contents = context;
+    jobq_batch journal_memory = {0};
     jobq_counts counts = {0};
     jobq_kv_read journal = {0};
-    int rc = jobq__store_counts(copier->store, copier->queue, &counts);
+    int rc = jobq__store_counts(queue.store, queue.name, &counts);
     const int64_t waiting = counts.ready + counts.delayed + counts.blocked + counts.reserved;
 
     /* Failure hooks count as other records, because users do not see them as jobs. The keys of the
      * index queue are not counted, so a store that has nothing else is considered empty. */
-    if (jobq__queue_is_internal(copier->queue)) {
-        copier->contents.records += waiting + counts.dead;
+    if (jobq__queue_is_internal(queue.name)) {
+        contents->records += waiting + counts.dead;
         return rc;
     }
-    copier->contents.waiting += waiting;
-    copier->contents.dead += counts.dead;
-    rc = rc ? rc : visit_state(copier, JOBQ_DONE, /* keys_only */ true, count_done_jobs);
-    rc = rc ? rc : visit_keys(copier, COUNT_KEYS);
-    rc = rc ? rc : read_journal(copier, &journal);
-    copier->contents.records += (int64_t)journal.entry_count;
+    contents->waiting += waiting;
+    contents->dead += counts.dead;
+    rc = rc ? rc : visit_state(queue, JOBQ_DONE, /* keys_only */ true, count_done_jobs, contents);
+    rc = rc ? rc : visit_keys(queue, count_keys, contents);
+    rc = rc ? rc : read_journal(queue, &journal_memory, &journal);
+    contents->records += (int64_t)journal.entry_count;
+    jobq__batch_free(&journal_memory);
     return rc;
 }
 
 /* Counts the contents of a store. Fails with JOBQ_EBUSY if it has a live worker. */
-static int count_idle_store(copy_state *copier, jobq__store *store, jobq__contents *contents_out)
+static int count_idle_store(jobq__store *store, jobq__contents *contents_out)
 {
-    int rc;
+    jobq_batch workers = {0};
+    int rc = jobq__store_workers(store, &workers);
 
-    jobq__batch_reset(&copier->page);
-    rc = jobq__store_workers(store, &copier->page);
-    if (rc == 0 && copier->page.first_worker)
+    if (rc == 0 && workers.first_worker)
         rc = jobq__error_set(JOBQ_EBUSY,
                              "cannot copy while %s has live workers; stop those that "
                              "\"jobqueue workers\" lists, or wait for the lease of a killed one "
                              "to expire",
                              store->masked_dsn);
-    copier->contents = (jobq__contents){0};
-    rc = rc ? rc : visit_queues(copier, store, count_queue);
-    *contents_out = copier->contents;
-    return rc;
+    jobq__batch_free(&workers);
+    *contents_out = (jobq__contents){0};
+    return rc ? rc : visit_queues(store, count_queue, contents_out);
 }
 
 /* Counts both stores, and fails with JOBQ_EBUSY if they differ. Returns the counts in *source. */
 static int compare_stores(copy_state *copier, jobq__contents *source)
 {
     jobq__contents target = {0};
-    int rc = count_idle_store(copier, copier->target, &target);
+    int rc = count_idle_store(copier->target, &target);
 
-    rc = rc ? rc : count_idle_store(copier, copier->source, source);
+    rc = rc ? rc : count_idle_store(copier->source, source);
     if (rc < 0 || memcmp(source, &target, sizeof(target)) == 0)
         return rc;
     return jobq__error_set(
@@ -257,6 +263,7 @@ static int compare_stores(copy_state *copier, jobq__contents *source)
 
 /* ---- the marker ------------------------------------------------------------------------------ */
 
+/* Sets *at_ms_out to the time at which an unfinished copy to the store began, or to 0. */
 int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out)
 {
     jobq_batch batch = {0};
@@ -306,9 +313,11 @@ static int has_job(jobq__store *store, const jobq_record *job)
 
 /* Fails if a job was pushed directly to an unfinished copy, because emptying the target would lose
  * it. */
-static int check_page_is_copy(copy_state *copier)
+static int check_page_is_copy(jobq_batch *page, void *context)
 {
-    for (const jobq_record *job = copier->page.first; job; job = job->next) {
+    const copy_state *copier = context;
+
+    for (const jobq_record *job = page->first; job; job = job->next) {
         int rc;
 
         if (job->enqueued_at_ms < copier->unfinished_copy_at_ms)
@@ -327,9 +336,10 @@ static int check_page_is_copy(copy_state *copier)
     return 0;
 }
 
-static int check_queue_is_copy(copy_state *copier)
+static int check_queue_is_copy(stored_queue queue, void *copier)
 {
-    return visit_jobs(copier, /* skipped_states */ 0, /* keys_only */ true, check_page_is_copy);
+    return visit_jobs(queue, /* skipped_states */ 0, /* keys_only */ true, check_page_is_copy,
+                      copier);
 }
 
 /* Fails if the source is missing, empty, in use or itself an unfinished copy. Sets
@@ -346,7 +356,7 @@ static int check_and_count_source(copy_state *copier)
                       "there is no store of this version; check the DSN with \"jobqueue doctor\"");
     if (unfinished_copy_at_ms)
         return refuse("from", copier->source, "it is an unfinished copy");
-    rc = rc ? rc : count_idle_store(copier, copier->source, &contents);
+    rc = rc ? rc : count_idle_store(copier->source, &contents);
     copier->total = contents.waiting + contents.dead + contents.done;
     if (rc == 0 && copier->total + contents.records == 0)
         return refuse("from", copier->source,
@@ -358,7 +368,7 @@ static int check_and_count_source(copy_state *copier)
 static int check_target(copy_state *copier)
 {
     jobq__contents contents = {0};
-    int rc = count_idle_store(copier, copier->target, &contents);
+    int rc = count_idle_store(copier->target, &contents);
 
     if (!(jobq__store_driver(copier->target)->features & JOBQ_FEATURE_SHARED))
         return refuse("to", copier->target, "it would be lost when this process ends");
@@ -366,7 +376,7 @@ static int check_target(copy_state *copier)
     if (rc < 0)
         return rc;
     if (copier->unfinished_copy_at_ms)
-        return visit_queues(copier, copier->target, check_queue_is_copy);
+        return visit_queues(copier->target, check_queue_is_copy, copier);
     if (contents.waiting + contents.dead + contents.done > 0)
         return refuse("to", copier->target, "it already has jobs; use an empty store");
     if (contents.records > 0)
@@ -376,7 +386,7 @@ static int check_target(copy_state *copier)
     return 0;
 }
 
-static int delete_page(copy_state *copier)
+static int delete_jobs(jobq_batch *page, void *store)
 {
     jobq_slice ids[PAGE_ITEMS];
     int results[PAGE_ITEMS];
@@ -385,10 +395,20 @@ static int delete_page(copy_state *copier)
                                  .ids = ids,
                                  .results = results};
 
-    for (const jobq_record *job = copier->page.first; job && update.count < PAGE_ITEMS;
-         job = job->next)
+    for (const jobq_record *job = page->first; job && update.count < PAGE_ITEMS; job = job->next)
         ids[update.count++] = job->id;
-    return jobq__store_update_jobs(copier->target, &update);
+    return jobq__store_update_jobs(store, &update);
+}
+
+static int delete_keys(stored_queue queue, jobq_kv_range *page, void *unused)
+{
+    jobq_kv_commit commit = {
+        .queue = queue.name, .writes = page->items, .write_count = page->count};
+
+    (void)unused;
+    for (size_t i = 0; i < page->count; i++)
+        page->items[i].value = jobq__slice(NULL, 0); /* writing NULL deletes the key */
+    return jobq__store_kv_commit(queue.store, &commit);
 }
 
 /* Empties the journal of the target's queue. It also stores `wake_at_ms` and `flags`, which tell
@@ -396,10 +416,10 @@ static int delete_page(copy_state *copier)
  *
  * Each read takes the queue's lock under a new number (`claim`). The commit that follows deletes
  * the entries that were read, and releases the lock. */
-static int reset_target_journal(copy_state *copier, int64_t wake_at_ms, uint8_t flags)
+static int reset_journal(stored_queue queue, int64_t wake_at_ms, uint8_t flags)
 {
     jobq_batch batch = {0};
-    jobq_kv_read read = {.queue = copier->queue,
+    jobq_kv_read read = {.queue = queue.name,
                          .claim = 1,
                          .claim_ms = CLAIM_MS,
                          .force = true,
@@ -409,8 +429,8 @@ static int reset_target_journal(copy_state *copier, int64_t wake_at_ms, uint8_t 
                          .out = &batch};
     int rc;
 
-    while ((rc = jobq__store_kv_read(copier->target, &read)) == 0) {
-        jobq_kv_commit commit = {.queue = copier->queue,
+    while ((rc = jobq__store_kv_read(queue.store, &read)) == 0) {
+        jobq_kv_commit commit = {.queue = queue.name,
                                  .claim = read.claim++,
                                  .wake_at_ms = wake_at_ms,
                                  .flags = flags,
@@ -419,7 +439,7 @@ static int reset_target_journal(copy_state *copier, int64_t wake_at_ms, uint8_t 
                                  .arrivals = read.arrivals,
                                  .arrival_count = read.arrival_count};
 
-        rc = jobq__store_kv_commit(copier->target, &commit);
+        rc = jobq__store_kv_commit(queue.store, &commit);
         if (rc < 0 || (commit.result == 0 && read.entry_count + read.arrival_count == 0))
             break;
         jobq__batch_reset(&batch);
@@ -428,33 +448,48 @@ static int reset_target_journal(copy_state *copier, int64_t wake_at_ms, uint8_t 
     return rc;
 }
 
-static int delete_queue(copy_state *copier)
+static int delete_queue(stored_queue queue, void *unused)
 {
-    int rc = visit_jobs(copier, /* skipped_states */ 0, /* keys_only */ true, delete_page);
+    int rc =
+        visit_jobs(queue, /* skipped_states */ 0, /* keys_only */ true, delete_jobs, queue.store);
 
-    if (rc < 0 || !can_have_keys(copier->queue))
+    (void)unused;
+    if (rc < 0 || !can_have_keys(queue.name))
         return rc;
-    rc = reset_target_journal(copier, /* wake_at_ms */ 0, /* flags */ 0);
-    return rc ? rc : visit_keys(copier, DELETE_KEYS);
+    rc = reset_journal(queue, /* wake_at_ms */ 0, /* flags */ 0);
+    return rc ? rc : visit_keys(queue, delete_keys, NULL);
 }
 
-static int control_target(copy_state *copier, jobq_control control)
+static int pause_or_resume(jobq__store *store, jobq_control request)
 {
-    control.out = &copier->page;
-    return jobq__store_control(copier->target, &control);
+    jobq_batch reply = {0};
+    int rc;
+
+    request.out = &reply;
+    rc = jobq__store_control(store, &request);
+    jobq__batch_free(&reply);
+    return rc;
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
+/* One pass over the jobs of a queue. */
+typedef struct {
+    copy_state *copier;
+    jobq_slice queue;
+    copy_pass kind;
+    bool saw_successor; /* output: the queue needs PASS_SUCCESSORS */
+} pass_state;
+
 /* Fills copier->abandoned. The source has no live worker, so every lease in it has expired. */
 static int list_abandoned_jobs(copy_state *copier)
 {
-    int rc;
+    jobq_batch leases = {0};
+    int rc = jobq__store_leases(copier->source, &leases);
 
-    jobq__batch_reset(&copier->page);
-    rc = jobq__store_leases(copier->source, &copier->page);
-    for (const jobq_worker_record *w = copier->page.first_worker; w && rc == 0; w = w->next)
+    for (const jobq_worker_record *w = leases.first_worker; w && rc == 0; w = w->next)
         rc = jobq__store_list_reserved(copier->source, w->id, &copier->abandoned);
+    jobq__batch_free(&leases);
     return rc;
 }
 
@@ -463,7 +498,8 @@ static int list_abandoned_jobs(copy_state *copier)
 static void adjust_ready_job(const copy_state *copier, jobq_record *job)
 {
     /* Count a crash if a dead worker had the job. The store does not say whether the job had
-     * started, and assuming so upholds max_crashes. `fence` is 0 if no worker ever had the job. */
+     * started. Assume that it had, so that it cannot run more often than max_crashes allows. The
+     * search is skipped if no worker ever had the job (`fence` is 0). */
     for (const jobq_record *other = copier->abandoned.first; other && job->fence;
          other = other->next)
         if (jobq__slice_equal(job->id, other->id)) {
@@ -471,8 +507,9 @@ static void adjust_ready_job(const copy_state *copier, jobq_record *job)
             job->counters.crashes++;
             job->counters.stalls = 0;
         }
-    /* A job of a group may be ready only after the limits have "admitted" it. Otherwise it is still
-     * a delayed job that is due, and the target will check the limits. */
+    /* A job of a group may run only after the group's limits have "admitted" it. If a job is listed
+     * as ready without that flag, its delay has merely ended. It is copied as a delayed job, so
+     * that the target checks the limits. */
     if (job->group.p && !(job->admission & JOBQ_ADMISSION_ADMITTED))
         job->state = JOBQ_DELAYED;
 }
@@ -488,9 +525,9 @@ static copy_pass choose_pass(const jobq_record *job)
 
 /* Returns 1 if the job belongs to another pass or has been copied already, 0 if it must be copied
  * now, or an error code. */
-static int must_skip_job(copy_state *copier, const jobq_record *job)
+static int must_skip_job(const copy_state *copier, copy_pass pass, const jobq_record *job)
 {
-    if (choose_pass(job) != copier->pass)
+    if (choose_pass(job) != pass)
         return 1;
     /* A job that became due during the copy may have been copied with the delayed jobs. */
     if (job->state == JOBQ_READY && job->available_at_ms > copier->started_at_ms)
@@ -499,11 +536,10 @@ static int must_skip_job(copy_state *copier, const jobq_record *job)
 }
 
 /* Adds the job's attachments (its stored steps and signals) to its record. */
-static int load_attachments(copy_state *copier, jobq_record *job)
+static int load_attachments(const pass_state *pass, jobq_record *job, jobq_batch *memory)
 {
-    jobq_attachments read = {
-        .queue = copier->queue, .id = job->id, .read = true, .out = &copier->page};
-    const int rc = job->has_attachments ? jobq__store_attachments(copier->source, &read) : 0;
+    jobq_attachments read = {.queue = pass->queue, .id = job->id, .read = true, .out = memory};
+    const int rc = job->has_attachments ? jobq__store_attachments(pass->copier->source, &read) : 0;
 
     job->attachments = read.items;
     job->attachment_count = read.item_count;
@@ -518,7 +554,7 @@ static int flush_jobs(copy_state *copier, jobq_restore *restore)
     if (restore->job_count == 0)
         return 0;
     rc = jobq__store_restore(copier->target, restore);
-    if (!jobq__queue_is_internal(copier->queue))
+    if (!jobq__queue_is_internal(restore->queue))
         copier->copied += (int64_t)restore->job_count;
     copier->progress(copier->user_data, copier->copied, copier->total);
     restore->job_count = 0;
@@ -526,25 +562,27 @@ static int flush_jobs(copy_state *copier, jobq_restore *restore)
 }
 
 /* Copies the page's jobs that belong to the current pass, in writes of about PAGE_BYTES. */
-static int copy_page(copy_state *copier)
+static int copy_page(jobq_batch *page, void *context)
 {
-    jobq_record *jobs = jobq_batch_alloc(&copier->page, (copier->page.count + 1) * sizeof(*jobs));
-    jobq_restore restore = {.queue = copier->queue, .jobs = jobs};
+    pass_state *pass = context;
+    copy_state *copier = pass->copier;
+    jobq_record *jobs = jobq_batch_alloc(page, (page->count + 1) * sizeof(*jobs));
+    jobq_restore restore = {.queue = pass->queue, .jobs = jobs};
     size_t bytes = 0;
     int rc = 0;
 
     if (!jobs)
         return jobq__error_nomem();
-    for (jobq_record *job = copier->page.first; job && rc == 0; job = job->next) {
-        const int is_skipped = must_skip_job(copier, job);
+    for (jobq_record *job = page->first; job && rc == 0; job = job->next) {
+        const int is_skipped = must_skip_job(copier, pass->kind, job);
 
-        copier->has_successors |= choose_pass(job) == PASS_SUCCESSORS;
+        pass->saw_successor |= choose_pass(job) == PASS_SUCCESSORS;
         if (is_skipped < 0)
             return is_skipped;
         if (is_skipped)
             continue;
 
-        rc = load_attachments(copier, job);
+        rc = load_attachments(pass, job, page);
         if (rc < 0)
             return rc;
         if (job->state == JOBQ_READY)
@@ -562,33 +600,50 @@ static int copy_page(copy_state *copier)
     return rc < 0 ? rc : flush_jobs(copier, &restore);
 }
 
-static int copy_entries(copy_state *copier, const jobq_journal_entry *entries, size_t count)
+static int append_to_journal(stored_queue queue, const jobq_journal_entry *entries, size_t count)
 {
-    jobq_restore restore = {.queue = copier->queue};
+    jobq_restore restore = {.queue = queue.name};
     int rc = 0;
 
     for (size_t i = 0; i < count && rc == 0; i += PAGE_ITEMS) {
         restore.entries = entries + i;
         restore.entry_count = count - i < PAGE_ITEMS ? count - i : PAGE_ITEMS;
-        rc = jobq__store_restore(copier->target, &restore);
+        rc = jobq__store_restore(queue.store, &restore);
     }
     return rc;
 }
 
-/* Copies the queue's key-value records, its journal, and its capacity (maximum number of jobs). */
-static int copy_records(copy_state *copier)
+static int copy_journal(stored_queue source, stored_queue target)
 {
-    jobq_capacity_params capacity = {.queue = copier->queue, .read = true};
+    jobq_batch memory = {0};
     jobq_kv_read journal = {0};
-    int rc = visit_keys(copier, COPY_KEYS);
+    int rc = read_journal(source, &memory, &journal);
 
-    rc = rc ? rc : read_journal(copier, &journal);
-    rc = rc ? rc : reset_target_journal(copier, journal.wake_at_ms, journal.flags);
-    rc = rc ? rc : copy_entries(copier, journal.entries, journal.entry_count);
-    rc = rc ? rc : copy_entries(copier, journal.arrivals, journal.arrival_count);
-    rc = rc ? rc : jobq__store_capacity(copier->source, &capacity);
-    capacity = (jobq_capacity_params){.queue = copier->queue, .value = capacity.capacity};
-    return rc || capacity.value == 0 ? rc : jobq__store_capacity(copier->target, &capacity);
+    rc = rc ? rc : reset_journal(target, journal.wake_at_ms, journal.flags);
+    rc = rc ? rc : append_to_journal(target, journal.entries, journal.entry_count);
+    rc = rc ? rc : append_to_journal(target, journal.arrivals, journal.arrival_count);
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+static int copy_keys(stored_queue source, jobq_kv_range *page, void *target_store)
+{
+    jobq_kv_commit commit = {
+        .queue = source.name, .writes = page->items, .write_count = page->count};
+
+    return jobq__store_kv_commit(target_store, &commit);
+}
+
+/* Copies the queue's maximum number of jobs, if it has one. */
+static int copy_capacity(stored_queue source, stored_queue target)
+{
+    jobq_capacity_params read = {.queue = source.name, .read = true};
+    const int rc = jobq__store_capacity(source.store, &read);
+    jobq_capacity_params write = {.queue = target.name, .value = read.capacity};
+
+    if (rc != 0 || read.capacity == 0)
+        return rc;
+    return jobq__store_capacity(target.store, &write);
 }
 
 static bool needs_sorting(const jobq_record *job)
@@ -596,39 +651,83 @@ static bool needs_sorting(const jobq_record *job)
     return choose_pass(job) == PASS_SORTED;
 }
 
-static int collect_page(copy_state *copier)
+static int collect_page(jobq_batch *page, void *sorted_jobs)
 {
-    return jobq__sorted_jobs_add(&copier->sorted, &copier->page, needs_sorting);
+    return jobq__sorted_jobs_add(sorted_jobs, page, needs_sorting);
 }
 
-static int copy_sorted_jobs(copy_state *copier)
+static int copy_sorted_jobs(stored_queue source, pass_state *pass)
 {
-    int rc;
+    const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_DONE);
+    jobq__sorted_jobs sorted = {.store = source.store, .queue = source.name};
+    jobq_batch page = {0};
+    int rc = visit_jobs(source, skipped_states, /* keys_only */ false, collect_page, &sorted);
 
-    copier->sorted = (jobq__sorted_jobs){.store = copier->source, .queue = copier->queue};
-    rc = visit_jobs(copier, JOBQ_STATE_BIT(JOBQ_DONE), /* keys_only */ false, collect_page);
     do {
-        rc = rc ? rc : jobq__sorted_jobs_next(&copier->sorted, PAGE_ITEMS, &copier->page);
-        rc = rc ? rc : copy_page(copier);
-    } while (rc == 0 && copier->page.count > 0);
-    jobq__sorted_jobs_free(&copier->sorted);
+        rc = rc ? rc : jobq__sorted_jobs_next(&sorted, PAGE_ITEMS, &page);
+        rc = rc ? rc : copy_page(&page, pass);
+    } while (rc == 0 && page.count > 0);
+    jobq__batch_free(&page);
+    jobq__sorted_jobs_free(&sorted);
     return rc;
 }
 
-static int copy_queue(copy_state *copier)
+static int copy_jobs(copy_state *copier, stored_queue source)
 {
-    const unsigned sorted_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
-    int rc;
+    /* The second pass skips the states whose jobs all belong to the first. */
+    const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
+    pass_state sorted = {.copier = copier, .queue = source.name, .kind = PASS_SORTED};
+    pass_state listed = {.copier = copier, .queue = source.name, .kind = PASS_LISTED};
+    pass_state successors = {.copier = copier, .queue = source.name, .kind = PASS_SUCCESSORS};
+    int rc = copy_sorted_jobs(source, &sorted);
 
-    copier->has_successors = false;
-    copier->pass = PASS_SORTED;
-    rc = copy_sorted_jobs(copier);
-    copier->pass = PASS_LISTED;
-    rc = rc ? rc : visit_jobs(copier, sorted_states, /* keys_only */ false, copy_page);
-    copier->pass = PASS_SUCCESSORS;
-    if (rc == 0 && copier->has_successors)
-        rc = visit_state(copier, JOBQ_DELAYED, /* keys_only */ false, copy_page);
-    return rc || !can_have_keys(copier->queue) ? rc : copy_records(copier);
+    rc = rc ? rc : visit_jobs(source, skipped_states, /* keys_only */ false, copy_page, &listed);
+    if (rc == 0 && (sorted.saw_successor || listed.saw_successor))
+        rc = visit_state(source, JOBQ_DELAYED, /* keys_only */ false, copy_page, &successors);
+    return rc;
+}
+
+static int copy_queue(stored_queue source, void *context)
+{
+    copy_state *copier = context;
+    const stored_queue target = {copier->target, source.name};
+    int rc = copy_jobs(copier, source);
+
+    if (rc != 0 || !can_have_keys(source.name))
+        return rc;
+    rc = visit_keys(source, copy_keys, target.store);
+    rc = rc ? rc : copy_journal(source, target);
+    return rc ? rc : copy_capacity(source, target);
+}
+
+/* Sets *has_global_pause if one of the pauses applies to all queues. */
+static int copy_pauses(const copy_state *copier, bool *has_global_pause)
+{
+    jobq_batch memory = {0};
+    jobq_control source = {.action = JOBQ_CONTROL_READ, .out = &memory};
+    int rc = jobq__store_control(copier->source, &source);
+
+    for (const jobq_pause *pause = source.pauses; pause && rc == 0; pause = pause->next) {
+        const jobq_control request = {.action = JOBQ_CONTROL_PAUSE,
+                                      .queue = pause->queue,
+                                      .ttl_ms =
+                                          pause->until_ms ? pause->until_ms - source.now_ms : 0,
+                                      .attribution = pause->attribution};
+
+        *has_global_pause |= !pause->queue.p;
+        rc = pause_or_resume(copier->target, request);
+    }
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+/* A push in an application's SQL transaction can be "deferred": it is only a journal entry until
+ * the journal is processed. This function turns the copied entries into jobs. Redis does not look
+ * for such entries before a new push, so the new job would otherwise overtake them. */
+static void apply_deferred_pushes(jobq__store *target, const jobq_batch *queues)
+{
+    for (const jobq_record *record = queues->first; record; record = record->next)
+        jobq__coordinator_catch_up(target, record->queue, CATCH_UP_TIMEOUT_MS);
 }
 
 /* Copies the pauses, deletes the marker, and resumes the target unless the source is paused as a
@@ -636,29 +735,18 @@ static int copy_queue(copy_state *copier)
  * job back. */
 static int finish_target(copy_state *copier)
 {
-    jobq_control source = {.action = JOBQ_CONTROL_READ, .out = &copier->page};
+    jobq_batch deferred_queues = {0};
     bool has_global_pause = false;
-    int rc = jobq__store_control(copier->source, &source);
+    int rc = copy_pauses(copier, &has_global_pause);
 
-    for (const jobq_pause *pause = source.pauses; pause && rc == 0; pause = pause->next) {
-        has_global_pause |= !pause->queue.p;
-        rc = control_target(
-            copier, (jobq_control){.action = JOBQ_CONTROL_PAUSE,
-                                   .queue = pause->queue,
-                                   .ttl_ms = pause->until_ms ? pause->until_ms - source.now_ms : 0,
-                                   .attribution = pause->attribution});
-    }
-
-    jobq__batch_reset(&copier->page);
-    rc = rc ? rc : jobq__store_deferred_queues(copier->source, &copier->page);
+    rc = rc ? rc : jobq__store_deferred_queues(copier->source, &deferred_queues);
     rc = rc ? rc : jobq__txn_run(copier->target, JOBQ__INDEX_QUEUE, delete_marker, NULL);
-    /* Pushes from applications' transactions may still be in the journals. A Redis target does not
-     * look for them before a new push, so they are applied now to keep their place. */
-    for (const jobq_record *record = copier->page.first; record && rc == 0; record = record->next)
-        jobq__coordinator_catch_up(copier->target, record->queue, CATCH_UP_TIMEOUT_MS);
+    if (rc == 0)
+        apply_deferred_pushes(copier->target, &deferred_queues);
+    jobq__batch_free(&deferred_queues);
     if (rc || has_global_pause)
         return rc;
-    return control_target(copier, (jobq_control){.action = JOBQ_CONTROL_RESUME});
+    return pause_or_resume(copier->target, (jobq_control){.action = JOBQ_CONTROL_RESUME});
 }
 
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
@@ -671,16 +759,15 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
     source->config.migrate = false; /* never create or upgrade the schema of the source */
     rc = check_and_count_source(&copier);
     rc = rc ? rc : check_target(&copier);
-    rc = rc ? rc : control_target(&copier, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
+    rc = rc ? rc : pause_or_resume(target, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
     if (rc == 0 && copier.unfinished_copy_at_ms)
-        rc = visit_queues(&copier, target, delete_queue);
+        rc = visit_queues(target, delete_queue, NULL);
     rc = rc ? rc : jobq__txn_run(target, JOBQ__INDEX_QUEUE, put_marker, NULL);
     rc = rc ? rc : jobq__store_now(source, &copier.started_at_ms);
     rc = rc ? rc : list_abandoned_jobs(&copier);
-    rc = rc ? rc : visit_queues(&copier, source, copy_queue);
+    rc = rc ? rc : visit_queues(source, copy_queue, &copier);
     rc = rc ? rc : compare_stores(&copier, contents_out);
     rc = rc ? rc : finish_target(&copier);
     jobq__batch_free(&copier.abandoned);
-    jobq__batch_free(&copier.page);
     return rc;
 }

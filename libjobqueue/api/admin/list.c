@@ -5,11 +5,8 @@
  * A jobq__page owns the memory of the records that one store call has returned. It is reference
  * counted, so that a jobq_info can outlive its list.
  *
- * Two sections serve a dead job's `failed` callback: one loads the job, and the other serializes it
- * for the worker process that runs the callback.
- *
- * A push that an application has committed in its own transaction may be "deferred": recorded, but
- * not yet stored as a job. jobq__deferred_apply stores such jobs, so that a lookup sees them.
+ * `queue` is the client's handle for the whole store. jobq__count_if_failed(queue, rc) counts a
+ * failed store call in the handle's statistics, and returns rc unchanged.
  */
 #include "api/admin/list.h"
 
@@ -34,10 +31,31 @@ struct jobq_list {
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
+/* Reads a job into `out`, from any queue if queue_name.p is NULL.
+ *
+ * A push in an application's own transaction may be "deferred": committed, but not yet stored as a
+ * job. Such pushes are applied first, so that the application finds the job that it has just
+ * pushed. Callers pass a queue name only for jobs that have already been stored. */
+static int read_job(jobq__store *store, jobq_slice queue_name, jobq_slice id, jobq_batch *out)
+{
+    if (!queue_name.p) {
+        const int rc = jobq__deferred_apply(store, queue_name);
+
+        if (rc < 0)
+            return rc;
+    }
+    return jobq__store_find(store, queue_name, id, out);
+}
+
+/* The library's own jobs are in internal queues, and are hidden from the application. */
+static bool is_application_job(const jobq_record *record)
+{
+    return record && !jobq__queue_is_internal(record->queue);
+}
+
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out)
 {
-    const jobq_record *record = NULL;
     jobq_info *info = NULL;
     jobq__page *page;
     int rc;
@@ -48,17 +66,13 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     if (!page)
         return JOBQ_ENOMEM;
 
-    /* A caller that names the queue knows that the job has been stored, so it is not deferred. */
-    rc = queue_name.p ? 0 : jobq__deferred_apply(queue->store, queue_name);
-    rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &page->batch);
-    record = page->batch.first;
+    rc = read_job(queue->store, queue_name, jobq__slice(id, n), &page->batch);
     rc = jobq__count_if_failed(queue, rc);
-    if (rc == JOBQ_ENOTFOUND || (rc == 0 && (!record || jobq__queue_is_internal(record->queue))))
+    if (rc == 0 && is_application_job(page->batch.first)) {
+        info = jobq__info_new(page, page->batch.first);
+        rc = info ? 0 : JOBQ_ENOMEM;
+    } else if (rc == 0 || rc == JOBQ_ENOTFOUND) {
         rc = jobq__error_job_not_found(jobq__slice(id, n));
-    if (rc == 0) {
-        info = jobq__info_new(page, record);
-        if (!info)
-            rc = JOBQ_ENOMEM;
     }
     jobq__page_release(page);
     if (rc == 0)
@@ -66,6 +80,8 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     return rc;
 }
 
+/* Reads a listed job again. *info_out becomes NULL if the job is gone or has changed its state.
+ * `omits_large` leaves out a large payload or result. */
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out)
 {
@@ -88,6 +104,8 @@ int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_larg
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
 }
 
+/* Finds a job in any queue. For a blocked job, it also determines which limit or pause the job
+ * waits for. */
 int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
 {
     jobq_info *info = NULL;
@@ -107,8 +125,11 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
 
 /* ---- the dead job of a failure hook ---------------------------------------------------------- */
 
-/* A failure hook is an internal job that runs a dead job's `failed` callback. The dead job may have
- * been retried since, so this restores the state, reason and error that it died with. */
+/* When a job fails for good, an internal job, the "failure hook", is pushed to run its `failed`
+ * callback. The callback receives the dead job, but an operator may have retried or deleted that
+ * job by then. The hook's body therefore has a summary of the failure (jobq__dead_job). */
+
+/* Gives the record the state, reason and error with which the job died. */
 static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq__dead_job *dead_job)
 {
     const jobq__job_error job_error = {.class_name = dead_job->class_name,
@@ -195,9 +216,10 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 
 /* ---- passing a job to another process -------------------------------------------------------- */
 
-/* A packed job has three parts: this struct, the array `record.history`, and the bytes of each
- * slice in the order of slice_at. The copied pointers are not valid in the receiving process, which
- * only tests whether they are NULL. */
+/* The process that loads a dead job sends it to the child process that runs the `failed` callback.
+ * A packed job has three parts: this struct, the array `record.history`, and the bytes of each
+ * slice in the order of slice_at. The copied pointers are not valid in the child, which only tests
+ * whether they are NULL. */
 typedef struct {
     jobq_record record;
     bool deleted;
@@ -305,6 +327,7 @@ static int fill_list(jobq_list *list, jobq_slice next)
     return 0;
 }
 
+/* Takes over the batch's memory, even after a failure. */
 int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out)
 {
     jobq_list *list = jobq__zalloc(sizeof(*list));
@@ -324,6 +347,7 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_o
     return 0;
 }
 
+/* Reads one page of jobs just as the store has it. */
 int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params listing = *params;
@@ -337,6 +361,8 @@ int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list
     return rc;
 }
 
+/* Reads one page of jobs for display. Unlike jobq__list_read, it includes deferred pushes (see
+ * read_job), and determines what each blocked job waits for. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list *list = NULL;
@@ -345,7 +371,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
     if (params->limit < 1 || params->limit > 1000)
         return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
                                    (long long)params->limit);
-    /* Apply deferred pushes once, before the first page. They add no dead jobs. */
+    /* Deferred pushes are applied only before the first page. A push cannot add a dead job. */
     if (params->state != JOBQ_DEAD && !params->after.p)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, params->queue));
     rc = rc < 0 ? rc : jobq__list_read(queue, params, &list);
@@ -358,6 +384,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
     return 0;
 }
 
+/* Calls `visit` for each page of a listing, until it returns a value other than 0. */
 int jobq__list_each_page(jobq__store *store, jobq_list_params params,
                          int (*visit)(void *context, const jobq_batch *page), void *context)
 {
@@ -379,6 +406,8 @@ int jobq__list_each_page(jobq__store *store, jobq_list_params params,
     return rc;
 }
 
+/* Calls the application's progress callback during a long operation. A result other than 0 from the
+ * callback stops the operation. */
 int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
                           int64_t done)
 {

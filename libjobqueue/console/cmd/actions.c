@@ -72,36 +72,47 @@ static bool selects_only_dead(const action_command *command, const jobq_filter *
     return command == &retry || command == &forget;
 }
 
-/* Applies the action to the jobs that match the filter. On a terminal, a dry run first counts them
- * into action->affected, for the confirmation and the progress bar. */
+/* Counts the jobs that the action would affect, with a dry run. */
+static int count_matches(jobq__cli *cli, const action_command *command, jobq_action *action,
+                         int64_t *count_out)
+{
+    int code;
+
+    action->dry_run = true;
+    code = apply_with_progress(cli, command, action, jobq__cli_progress(cli, "counting", 0));
+    action->dry_run = false;
+    *count_out = action->affected;
+    return code;
+}
+
+/* Applies the action to the jobs that match the filter. On a terminal, they are counted first, for
+ * the confirmation and the progress bar. */
 static int apply_to_filter(jobq__cli *cli, const action_command *command, jobq_action *action)
 {
-    const bool needs_confirmation =
-        !cli->parsed.force && !action->dry_run && !selects_only_dead(command, &cli->parsed.filter);
+    const bool skips_confirmation =
+        cli->parsed.force || action->dry_run || selects_only_dead(command, &cli->parsed.filter);
+    int64_t matches = 0;
     int code = 0;
 
-    if (needs_confirmation && command == &forget)
+    if (!skips_confirmation && command == &forget)
         code = jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs");
-    if (code == 0 && cli->terminal.tty_err && !action->dry_run) {
-        action->dry_run = true;
-        code = apply_with_progress(cli, command, action, jobq__cli_progress(cli, "counting", 0));
-        action->dry_run = false;
-    }
+    if (code == 0 && cli->terminal.tty_err && !action->dry_run)
+        code = count_matches(cli, command, action, &matches);
     if (code)
         return code;
 
-    if (needs_confirmation && action->affected && isatty(STDIN_FILENO) == 1 &&
-        !jobq__cli_confirm("%s %lld job%s?", command->question, (long long)action->affected,
-                           jobq__plural(action->affected))) {
+    if (!skips_confirmation && matches && isatty(STDIN_FILENO) == 1 &&
+        !jobq__cli_confirm("%s %lld job%s?", command->question, (long long)matches,
+                           jobq__plural(matches))) {
         jobq__cli_notice(cli, "nothing was %s", command->done_label);
         return JOBQ__EXIT_FAILED;
     }
     return apply_with_progress(cli, command, action,
-                               jobq__cli_progress(cli, command->progress_label, action->affected));
+                               jobq__cli_progress(cli, command->progress_label, matches));
 }
 
-/* Whether the job has succeeded. This also searches the history of recently done jobs, which an
- * action does not, so that such a job need not be reported as unknown. */
+/* Whether the job has succeeded. An action reports a job that was deleted after its success as
+ * unknown. The history of recent jobs may still have it, which allows a better message. */
 static bool is_done(jobq__cli *cli, const char *id)
 {
     jobq_info *job = NULL;
@@ -112,7 +123,9 @@ static bool is_done(jobq__cli *cli, const char *id)
     return result;
 }
 
-/* Prints why the action failed for its i-th id. Prints nothing if it succeeded. */
+/* Prints why the action failed for its i-th id, or nothing if it succeeded.
+ * jobq_queue_partial_error sets the library's error message from the id's result, and
+ * jobq__cli_fail prints that message. */
 static void print_id_error(jobq__cli *cli, const jobq_action *action, size_t i)
 {
     if (action->kind == JOBQ_ACTION_RETRY && action->results[i] == JOBQ_ENOTFOUND &&
@@ -181,6 +194,17 @@ static void print_totals(jobq__cli *cli, const action_command *command, const jo
     putchar('\n');
 }
 
+static void write_json_totals(jobq__cli *cli, const action_command *command,
+                              const jobq_action *action, unknown_ids unknown)
+{
+    jobq__json_int(cli->json, command->done_label, action->affected);
+    jobq__json_int(cli->json, "skipped", action->skipped);
+    if (action->skipped && !action->results)
+        jobq__json_string(cli->json, "skip_reason", action->skip_reason);
+    jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
+    jobq__json_bool(cli->json, "dry_run", action->dry_run);
+}
+
 /* Warns if the moved jobs will not run. The move has succeeded, so errors are ignored here. */
 static void warn_if_target_idle(jobq__cli *cli, const char *to)
 {
@@ -230,12 +254,7 @@ static int run_action(jobq__cli *cli, const action_command *command)
         warn_if_target_idle(cli, action.to);
     if (jobq__cli_prints_text(cli))
         print_totals(cli, command, &action, unknown);
-    jobq__json_int(cli->json, command->done_label, action.affected);
-    jobq__json_int(cli->json, "skipped", action.skipped);
-    if (action.skipped && !action.results)
-        jobq__json_string(cli->json, "skip_reason", action.skip_reason);
-    jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
-    jobq__json_bool(cli->json, "dry_run", action.dry_run);
+    write_json_totals(cli, command, &action, unknown);
 
     if (action.skipped || unknown.jobs || unknown.flows || cli->store_missing)
         return JOBQ__EXIT_FAILED;
@@ -273,9 +292,9 @@ int jobq__cmd_retry(jobq__cli *cli)
     return code;
 }
 
-/* Loads the application that --bootstrap or --app names, so that jobq__cli_open uses the queue
- * handle of its worker. Only that handle has the application's callback for deleting its own
- * records of erased jobs. The binding is the host program, PHP or Python. */
+/* Loads the PHP or Python application that --bootstrap or --app names. The application may have a
+ * callback that deletes its own records of erased jobs. Once it is loaded, jobq__cli_open uses the
+ * application's queue handle, which has that callback. */
 static int load_application(jobq__cli *cli)
 {
     jobq_console *binding = &cli->binding;
@@ -295,7 +314,8 @@ int jobq__cmd_forget(jobq__cli *cli)
     if (code)
         return code;
 
-    /* Someone who erases a person's jobs must not believe that they are all gone. */
+    /* "forget --tag=user:7" looks as if it erased all jobs of a person, so say which jobs the
+     * filter misses. */
     if (!filter->state && !filter->reason &&
         (filter->tag || filter->arg || filter->group || filter->search))
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");

@@ -2,7 +2,8 @@
  *
  * Reads and changes a job's attachments: named values that are stored with the job, such as a
  * signal sent to it or the saved result of a step of its handler. A delayed job can await one name,
- * and writing that name ends its delay.
+ * and writing that name ends its delay. For example, a job that awaits the signal "approved"
+ * sleeps until another process writes that signal.
  *
  * One call (jobq_attachments) can write values, set the awaited name, and read all values. Writing
  * a NULL value deletes the name. A call that names a worker is "fenced": it applies only while that
@@ -11,6 +12,9 @@
  * Common calls take one statement (try_one_statement). The others lock the job's row, which orders
  * them with all other changes of the job, then write the values, update the job and read the result
  * (use_separate_statements).
+ *
+ * store->in_doubt is set while a write may have been committed without a reply. If the connection
+ * is lost then, the caller is told that the outcome is unknown.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
@@ -23,8 +27,8 @@ typedef struct {
     int64_t seq;   /* primary key */
     int64_t state; /* SQL_STATE_*, or the key of the worker that has reserved the job */
     bool has_attachments;
-    jobq_slice awaited;        /* NULL if the job awaits nothing */
-    mysql_journal_job journal; /* its queue, id and group, for reporting events (journal.c) */
+    jobq_slice awaited;         /* NULL if the job awaits nothing */
+    mysql_journal_job identity; /* its queue, id and group */
 } job_row;
 
 static int check_sizes(const mysql_store *store, const jobq_attachments *params)
@@ -109,7 +113,8 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
         rc = jobq__mysql_next_result(store, row);
     else
         rc = jobq__mysql_handle_compound_error(store, jobq__error_nomem());
-    /* The last result is that of COMMIT. If it is lost, the commit may or may not have happened. */
+    /* The last result is the reply to COMMIT. After a transient error such as a deadlock, the call
+     * is retried. After any other error, the commit may or may not have happened. */
     if (rc < 0)
         return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
     store->in_transaction = store->in_doubt = false;
@@ -185,7 +190,7 @@ static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
         params->result = JOBQ_ENOTFOUND;
     if (!row->copy(row, AWAITED, &store->scratch, &job->awaited))
         return jobq__error_nomem();
-    return jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job->journal);
+    return jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job->identity);
 }
 
 /* Rejects the call in params->result if one of the names to write exists. */
@@ -202,13 +207,15 @@ static int check_keys_are_new(mysql_store *store, jobq_attachments *params, cons
     return rc < 0 ? rc : 0;
 }
 
-/* Inserts the two marker rows that enclose a job's attachments and keep InnoDB's gap locks away
- * from other jobs. If they exist already, they were left by an earlier job with the same primary
- * key before jobqueue_job was truncated, and all of that job's rows are deleted first. */
+/* Inserts two marker rows, which sort before and after the job's attachments. InnoDB also locks the
+ * gaps next to the rows that it scans. The markers confine such locks to this job.
+ *
+ * The markers can exist already if someone has truncated jobqueue_job, so that primary keys are
+ * reused. The attachments that the earlier job left behind are then deleted first. */
 static int add_boundaries(mysql_store *store, const job_row *job)
 {
     const mysql_arg *args =
-        ARGS(int_arg(job->seq), bytes_arg(job->journal.queue), bytes_arg(job->journal.id));
+        ARGS(int_arg(job->seq), bytes_arg(job->identity.queue), bytes_arg(job->identity.id));
     int rc = jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD, args);
 
     if (rc != JOBQ_EEXISTS)
@@ -249,6 +256,7 @@ static bool writes_key(const jobq_attachments *params, jobq_slice key)
     return false;
 }
 
+/* Sets params->awaited_value if the awaited name has a value already. */
 static int read_awaited_value(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
     jobq__sql_rows *row;
@@ -264,30 +272,57 @@ static int end_delay(mysql_store *store, job_row *job)
 {
     if (job->state != SQL_STATE_DELAYED)
         return 0;
-    jobq__mysql_journal_available(store, &job->journal);
+    /* A job with a group must pass the group's limits next. The code that applies limits learns of
+     * the job through the journal, the table of job events. */
+    jobq__mysql_journal_available(store, &job->identity);
     return jobq__mysql_run(store, SQL_JOBS_WAKE, ARGS(int_arg(job->seq)));
 }
 
-/* Updates has_attachments and `awaited` in the job's row, and wakes the job if its awaited name was
- * written. If the call awaits a value that exists already, returns it in params->awaited_value. */
-static int update_job(mysql_store *store, jobq_attachments *params, job_row *job)
+/* Returns the name that the job awaits after this call, or a NULL slice. */
+static jobq_slice next_awaited_name(const jobq_attachments *params, const job_row *job)
+{
+    const jobq_slice none = {NULL, 0};
+
+    /* A change by the job's own worker replaces any earlier wait. If the value that the worker asks
+     * for has already been written, the job need not wait for it. */
+    if (is_fenced(params) && is_change(params))
+        return params->awaited_value.p ? none : params->awaited;
+    return writes_key(params, job->awaited) ? none : job->awaited;
+}
+
+static int update_job_row(mysql_store *store, const job_row *job, bool has_attachments,
+                          jobq_slice awaited)
+{
+    if (has_attachments == job->has_attachments && jobq__slice_equal(awaited, job->awaited))
+        return 0;
+    return jobq__mysql_run(store, SQL_ATTACHED_JOB_UPDATE,
+                           ARGS(int_arg(job->seq), int_arg(has_attachments), bytes_arg(awaited)));
+}
+
+static int read_all_values(mysql_store *store, jobq_attachments *params, const job_row *job)
+{
+    jobq__sql_rows *rows;
+    const int rc =
+        jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job->seq)), &rows);
+
+    return rc > 0 ? jobq__sql_read_attachments(rows, params) : rc;
+}
+
+/* Performs a call that has not been rejected. `job` describes the row as it was before the call. */
+static int apply_to_job(mysql_store *store, jobq_attachments *params, job_row *job)
 {
     const bool has_attachments = job->has_attachments || params->write_count;
-    const bool ends_wait = writes_key(params, job->awaited);
-    const jobq_slice none = {NULL, 0};
-    jobq_slice awaited = ends_wait ? none : job->awaited;
-    int rc = starts_wait(params) && has_attachments ? read_awaited_value(store, params, job) : 0;
+    int rc = params->write_count ? write_values(store, params, job) : 0;
 
-    if (rc < 0)
-        return rc;
-    /* A worker's change replaces the job's wait. A value that exists already needs no wait. */
-    if (is_fenced(params) && is_change(params))
-        awaited = params->awaited_value.p ? none : params->awaited;
-    if (has_attachments != job->has_attachments || !jobq__slice_equal(awaited, job->awaited))
-        rc = jobq__mysql_run(store, SQL_ATTACHED_JOB_UPDATE,
-                             ARGS(int_arg(job->seq), int_arg(has_attachments), bytes_arg(awaited)));
-    job->has_attachments = has_attachments;
-    return rc == 0 && ends_wait ? end_delay(store, job) : rc;
+    if (rc == 0 && starts_wait(params) && has_attachments)
+        rc = read_awaited_value(store, params, job);
+    if (rc == 0)
+        rc = update_job_row(store, job, has_attachments, next_awaited_name(params, job));
+    if (rc == 0 && writes_key(params, job->awaited))
+        rc = end_delay(store, job);
+    if (rc == 0 && params->read && has_attachments)
+        rc = read_all_values(store, params, job);
+    return rc;
 }
 
 /* Reads all values without a lock. Returns 1, 0 if the worker has lost the job, or an error. */
@@ -309,7 +344,9 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *params)
     return rc < 0 ? rc : 1;
 }
 
-/* Returns 1 if one statement did the whole call, 0 if nothing has changed, or an error. */
+/* Returns 1 if one statement did the whole call, or an error. Returns 0 if the call is too complex
+ * for one statement or was rejected. Nothing has changed then, and use_separate_statements performs
+ * the call or finds out why it is rejected. */
 static int try_one_statement(mysql_store *store, jobq_attachments *params)
 {
     if (is_fenced(params) && params->read && params->write_count == 0 && !params->awaited.p)
@@ -321,21 +358,13 @@ static int try_one_statement(mysql_store *store, jobq_attachments *params)
 static int use_separate_statements(mysql_store *store, jobq_attachments *params)
 {
     job_row job = {0};
-    jobq__sql_rows *rows;
     int rc = find_job(store, params, &job);
 
     if (rc == 0 && params->result == 0 && params->only_new)
         rc = check_keys_are_new(store, params, &job);
     if (rc != 0 || params->result != 0)
         return rc;
-
-    rc = params->write_count ? write_values(store, params, &job) : 0;
-    rc = rc ? rc : update_job(store, params, &job);
-    if (rc != 0 || !params->read || !job.has_attachments)
-        return rc;
-
-    rc = jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job.seq)), &rows);
-    return rc > 0 ? jobq__sql_read_attachments(rows, params) : rc;
+    return apply_to_job(store, params, &job);
 }
 
 static int change_and_read(mysql_store *store, void *context)
@@ -358,6 +387,8 @@ static int change_and_read(mysql_store *store, void *context)
     return handled ? 0 : use_separate_statements(store, params);
 }
 
+/* A write whose reply is lost fails with JOBQ_EUNKNOWN. With params->no_wait, the call gives up
+ * after a few milliseconds if the job's row is locked. */
 int jobq__mysql_attachments(void *handle, jobq_attachments *params)
 {
     const int flags = (params->write_count ? MYSQL_REPORT_UNKNOWN : 0) |

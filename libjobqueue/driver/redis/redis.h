@@ -1,24 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal interface of the Redis driver. Jobs are stored in streams, two per queue and priority,
- * each with one consumer group; doc/operations/redis.md lists the keys. Operations that must be
- * atomic are Lua scripts (scripts/). On a Cluster all keys of a queue are in one hash slot.
+ * Internal interface of the Redis driver, with one section for each source file. Unless noted, an
+ * int result is 0 or an error code.
  *
- * A handle (rds_store) has one command connection and, once it has waited, one subscription for
- * wake-ups. On a Cluster it has both for each master that it uses.
+ * Ready and reserved jobs are in Redis streams. Streams 0 to 9 of a queue hold its jobs by
+ * priority. Streams 10 to 19 do the same for jobs that have waited for a rate or concurrency limit,
+ * and go first. A queue's keys start with "{prefix:queue}", so a Cluster keeps them in one hash
+ * slot. Store-wide keys start with "{prefix}". doc/operations/redis.md lists all keys.
  *
- * Terms:
- *   master           a primary Redis server
- *   exchange         one call that settles jobs (records their outcomes) and reserves new ones
- *   rescue           to make the jobs of a worker whose lease has expired ready again
- *   route            an entry that maps a job id to its queue
- *   control version  a counter that changes with every pause, resume, restart or cancel request
- *   lease            how long a worker may keep its jobs without a heartbeat; stored per queue
- *   maintenance      periodic work: making delayed jobs ready, rescuing, deleting expired jobs
- *   journal          a queue's log of job events, from which limits, batches and chains advance
- *   stream number    the priority, plus RDS_PRIORITIES for jobs that have waited for a limit
- *   store-wide key   a key that belongs to no queue; its name starts with "{prefix}"
- *   base key         "{prefix:queue}", the start of a queue's key names
+ * Operations that must be atomic are Lua scripts (scripts/). A typical operation calls:
+ *
+ *     jobq__redis_begin_operation   to connect if necessary
+ *     jobq__redis_begin_script      to start a command in the pipeline, a local buffer
+ *     jobq__redis_add_*             for each argument
+ *     jobq__redis_call              to send the pipeline and read the reply
+ *
+ * A handle (rds_store) has one connection for commands, and one for waiting until jobs arrive. On a
+ * Cluster it has both for each master that it uses.
+ *
+ * A worker holds a lease in each queue from which it reserves jobs, and renews it with heartbeats.
+ * Periodic "maintenance" makes the jobs of expired leases ready again ("rescues" them), makes due
+ * delayed jobs ready, and deletes expired jobs.
  */
 #ifndef JOBQ_DRIVER_REDIS_H
 #define JOBQ_DRIVER_REDIS_H
@@ -44,12 +46,16 @@ typedef struct {
     size_t count;
 } rds_names;
 
+/* What a handle remembers about a worker in order to renew its leases. */
 typedef struct {
     char *id;
     size_t id_length;
-    int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
-    bool knows_all_queues;      /* the handle knows every queue in which the worker has jobs */
-    size_t stored_queue_count;  /* how many of the handle's queues Redis lists for the worker */
+    int64_t lease_ms;      /* the duration of the lease at its last renewal; 0 = none */
+    int64_t until_ms;      /* when that lease expires, on the server's clock */
+    bool knows_all_queues; /* rds_local_workers.queues has every queue with jobs of this worker */
+    /* Redis has a copy of that list of queues. This is the list's length when it was last stored,
+     * so a different length means that it must be stored again. */
+    size_t stored_queue_count;
 } rds_worker;
 
 /* The workers that use a handle, and the queues from which they have reserved jobs. */
@@ -60,12 +66,14 @@ typedef struct {
     rds_names queues;
 } rds_local_workers;
 
-/* The stream that the next exchange reads directly, with a plain XREADGROUP instead of a script. */
+/* Passing jobs through Lua is slow, so a fetch reads one stream directly, with a plain XREADGROUP.
+ * This is the stream for the next fetch. */
 typedef struct {
     bool known;   /* a stream has been chosen */
     size_t queue; /* index into the caller's list of queues */
     uint8_t stream;
-    size_t queue_count; /* with queues_hash: identifies the list of queues */
+    /* The length and hash of the caller's list. If they change, `queue` is no longer valid. */
+    size_t queue_count;
     uint32_t queues_hash;
     int64_t body_bytes; /* mean body size in the last reservation */
     /* A direct read cannot limit bytes or let other jobs go first. It is not used while a queue
@@ -73,12 +81,13 @@ typedef struct {
     bool script_only;
 } rds_direct_stream;
 
-/* A connection that blocks on a queue's stream of finished jobs. */
+/* The connection on which a client waits for a job's result. It blocks on the queue's stream of
+ * finished jobs. */
 typedef struct {
     rds_conn conn;
     bool read_pending;         /* an XREAD is outstanding */
     uint32_t queue_hash;       /* of the queue being read */
-    uint32_t connection_count; /* the store's value when this connection was opened */
+    uint32_t connection_count; /* rds_store.connection_count when `conn` was opened */
     int64_t until_ms;          /* monotonic deadline for the reply */
 } rds_finished_reader;
 
@@ -92,7 +101,7 @@ typedef struct {
     jobq__buf base;       /* "{prefix}" */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
     rds_waiter *waiter;   /* waits for jobs; NULL until used */
-    rds_watcher *watcher; /* the same for very many queues */
+    rds_watcher *watcher; /* waits for jobs in a worker with very many queues */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
     rds_tls_settings *tls;   /* NULL without TLS */
@@ -104,7 +113,7 @@ typedef struct {
     bool schema_checked;
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
-    int64_t control_version;   /* as last read from the server */
+    int64_t control_version;   /* last seen counter of pause, restart and cancel requests */
     int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
     bool maintenance_overdue;            /* store-wide maintenance is behind schedule */
@@ -132,11 +141,12 @@ static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
 int jobq__redis_confirm_master(rds_store *store);
 /* Connects if necessary, and resets the pipeline and the store's arena. */
 int jobq__redis_ensure_connected(rds_store *store);
-/* Does the same and also checks the schema version. */
+/* Calls jobq__redis_ensure_connected, and checks the schema version. */
 int jobq__redis_begin_operation(rds_store *store);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
-/* Connects and authenticates. `check_server` also validates its version, mode and schema. */
+/* Connects to the server that has `key`, and authenticates. `check_server` also validates the
+ * server's version, mode and schema. */
 int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, jobq_slice key,
                         int64_t deadline_ms);
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
@@ -180,8 +190,8 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
 /* These send a single command. An error reply is returned as an error. */
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency);
 int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency);
-/* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or
- * "{prefix}" if n is 0. The caller then adds `argc` arguments. */
+/* Starts an EVALSHA with the key "{prefix:queue}" for each of the `n` queues (at most one on a
+ * Cluster), or with "{prefix}" if n is 0. The caller then adds `argc` arguments. */
 void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
                               size_t n, size_t argc);
 /* Pipelines GET {prefix}<suffix>. */
@@ -197,7 +207,8 @@ int jobq__redis_unknown_outcome(const char *explanation);
 /* ---- key names (keys.c) ---------------------------------------------------------------------- */
 
 void jobq__redis_set_prefix(rds_store *store, const char *prefix);
-/* These return the store's scratch buffer: empty, or with a store-wide key or a key of a queue. */
+/* These overwrite and return store->scratch. It then holds "", "{prefix}<suffix>" and
+ * "{prefix:queue}<suffix>", respectively. */
 jobq__buf *jobq__redis_scratch(rds_store *store);
 jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix);
 jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
@@ -242,9 +253,12 @@ int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const
 
 /* ---- from a job id to its queue (routes.c) --------------------------------------------------- */
 
+/* Jobs are stored per queue, so an operation that has only a job's id must first find its queue. A
+ * generated id contains a short hash of the queue's name. For any other id, Redis has a "route", an
+ * entry that names the queue. */
 typedef struct {
     rds_names queues;
-    size_t *id_index; /* for each entry of `queues`, the id that it may hold */
+    size_t *id_index; /* queues.names[i] may hold the job ids[id_index[i]] */
 } rds_routes;
 /* Finds the queues that may hold each id, normally one. The result is in the store's arena.
  * Commands that are already pipelined are sent in the same round trip. */
@@ -259,13 +273,13 @@ typedef struct {
     int *results; /* output for each of the `count` ids; JOBQ_ENOTFOUND if no queue has the job */
     size_t count;
 } rds_routed_call;
-/* Runs the script once for each queue of `routes`, which cannot be used again. */
+/* Runs the script once for each queue of `routes`. The call consumes `routes`. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call);
-/* Pipelines a script that adds queues to the list of queues and stores routes. The caller then adds
- * `count` registrations. One without an id registers only its queue. */
+/* Pipelines a script that adds queues to the store's list of queues, and stores routes. The caller
+ * then calls jobq__redis_add_registration `count` times. Without an id, no route is stored. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
-/* Does both for a single entry. */
+/* Calls the two functions above for a single queue and id. */
 void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id);
 /* Pipelines a command that makes a queue due for maintenance. */
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue);
@@ -286,13 +300,14 @@ void jobq__redis_free_local_workers(rds_local_workers *local);
 int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_settings *tls,
                                rds_sentinels **out);
 void jobq__redis_sentinels_free(rds_sentinels *sentinels);
-/* Queries the sentinels for the master, waiting briefly for a failover that is in progress. If
- * the client has a working connection and no sentinel has sent an event, it may give up early. */
+/* Queries the sentinels for the master, waiting briefly for a failover that is in progress.
+ * `is_connected` says that the caller only wants to verify a working connection. Unless a sentinel
+ * has reported an event, such a routine check gets a shorter deadline. */
 int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
                             int64_t deadline_ms);
 /* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
-/* The same, but only if a sentinel has sent an event or closed its connection. */
+/* Whether a sentinel has sent an event or closed its connection. Does not block. */
 bool jobq__redis_sentinels_have_event(rds_sentinels *sentinels);
 
 typedef struct {
@@ -361,20 +376,24 @@ typedef struct {
     uint8_t priority;           /* for a job in a stream, the stream number */
     int64_t deliveries;         /* of this stream entry, as counted by Redis */
     jobq_slice cancel_request;  /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
-    bool has_attachments;       /* even if `meta` does not say so */
+    bool has_attachments;       /* it has saved steps or signals; if false, `meta` decides */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out);
+/* These encode the fields `job` and `meta` of rds_stored_job. */
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
-void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job); /* with sequence 0 */
+void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job);
 uint64_t jobq__redis_read_le(const void *p, int n); /* little-endian integers of n bytes */
 void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 
 /* ---- errors and history (details.c) ---------------------------------------------------------- */
 
-/* The most that an error field may expand to, so that a forged one needs about as much memory as a
- * real one. The core limits an error to 64 KiB, and a history entry to less than 8 KiB. */
+/* A job's "details" are its last error and the history of its attempts. They are stored compressed
+ * in the "error field". Lua cannot compress, so scripts append to a separate "history field".
+ *
+ * RDS_DETAILS_MAX limits the decompressed size, so that a forged field cannot exhaust memory. A
+ * real error has at most 64 KiB, and a history entry less than 8 KiB. */
 enum { RDS_DETAILS_MAX = 160 << 10 };
 
 typedef struct {
@@ -392,7 +411,8 @@ int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
 
 /* ---- parts of operations that other files use ------------------------------------------------ */
 
-/* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */
+/* push.c: adds the script arguments for one job (scripts/includes/push_item.lua). `may_replace`
+ * lets it replace the job that has the same unique key, if the push asks for that. */
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
 /* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED if
  * the script stored nothing because the queue or stream must be created first. */
@@ -401,13 +421,15 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
                                   size_t n);
 /* Waits until the option wait_replicas is satisfied for the server that has the queue. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
-/* user_statement.c: pipelines push_checked.lua with the items and their guards (the conditions that
- * the application attached to them). */
+/* user_statement.c: pipelines push_checked.lua with the items and any conditions that the
+ * application attached to them. `registered` says that the queue is already in the store's list of
+ * queues, to which the script cannot add it on a Cluster. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
 
-/* journal.c: decodes the journal entries and the arrivals (counts of the jobs that have newly begun
- * to wait for a limit) that kv_read.lua returns. */
+/* journal.c: the journal is a queue's log of job events, from which limits, batches and chains
+ * advance. Its "arrivals" count the jobs that have begun to wait for a limit, and its "entries" are
+ * all other events. This function decodes both lists from the reply of kv_read.lua. */
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params);
 /* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
@@ -417,7 +439,7 @@ void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *e
 /* kv.c: reads from a reply when a queue's limits, schedules or flows next need processing. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
-/* schema.c: parses the schema marker. The version is 0 if there is none. */
+/* schema.c: parses the marker, the key with the schema's version. A missing key gives 0. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
 /* Reads the marker from the server. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
@@ -427,7 +449,8 @@ int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schem
 size_t jobq__redis_end_idle(rds_store *store);
 void jobq__redis_waiter_free(rds_waiter *waiter);
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait_job.c */
-/* watch.c */
+/* watch.c: waits for jobs in a worker with very many queues. Such a worker "watches" its queues: it
+ * asks which have work, and fetches only from those. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms);
 void jobq__redis_watcher_free(rds_watcher *watcher);
 /* lease.c: ends the worker's lease in the watched queues that have neither work nor jobs of the
@@ -441,6 +464,7 @@ void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
+/* Declares jobq__redis_push and the other operations that every driver has (driver/common.h). */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
 #endif

@@ -3,10 +3,16 @@
  * Converts the stream entries that a worker has reserved to job records, for exchange.c.
  * `fetch->exchange` says how many jobs the worker wants, and its batch `out` receives them.
  *
- * The entries come from reserve.lua or from the "direct read", a plain XREADGROUP in the same
- * pipeline. The direct read is sent before the script's result is known, so it can return jobs that
- * the worker must not keep: more than it wants, or jobs of a queue in which it has no lease. These
- * are the surplus, which is made ready again (requeued).
+ * The entries come from two commands in one pipeline. The script reserve.lua goes first. Passing
+ * jobs through Lua is slow, so the script leaves the new jobs of one stream (store->direct) to a
+ * plain XREADGROUP, the "direct read".
+ *
+ * The direct read is sent before the script's result is known, so it can return a "surplus" of
+ * jobs, which are made ready again (requeued). There are two causes:
+ *
+ * - The worker wants 10 jobs, the script returns 4, and the direct read another 10.
+ * - The worker has no lease in the stream's queue. A lease is kept per queue, and its expiry is how
+ *   the jobs of a dead worker are recovered ("rescued").
  */
 #include "driver/redis/exchange.h"
 
@@ -25,8 +31,8 @@ bool jobq__redis_has_enough_jobs(const rds_fetch *fetch)
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
     const size_t mean_size = (size_t)jobq__max(fetch->store->direct.body_bytes, 1);
-    const size_t want = fetch->exchange->want,
-                 fitting = fetch->exchange->want_bytes / mean_size + 1;
+    const size_t want = fetch->exchange->want;
+    const size_t fitting = fetch->exchange->want_bytes / mean_size + 1;
 
     return fetch->exchange->want_bytes > 0 && fitting < want ? fitting : want;
 }
@@ -70,8 +76,9 @@ static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue, const rds_sto
     return record->queue.p ? 0 : jobq__error_nomem();
 }
 
-/* Keeps in fetch->due_ms the earliest time at which a server needs maintenance. `due_ms` (0 =
- * never) and `now_ms` are on that server's clock. The first call sets the reference clock,
+/* Keeps in fetch->due_ms the earliest time at which any server needs maintenance, for example
+ * because a delayed job becomes due. `due_ms` (0 = never) and `now_ms` come from one server. The
+ * nodes of a Cluster have different clocks, so times are converted to the clock of the first reply,
  * fetch->now_ms. */
 void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
 {
@@ -79,14 +86,16 @@ void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms
         fetch->now_ms = now_ms;
     if (due_ms <= 0)
         return;
-    due_ms += fetch->now_ms - now_ms; /* the nodes of a Cluster have different clocks */
+    due_ms += fetch->now_ms - now_ms;
     if (fetch->due_ms == 0 || due_ms < fetch->due_ms)
         fetch->due_ms = due_ms;
 }
 
-/* Reads when a queue's limits, schedules or flows next need processing. The worker compares that
- * time with fetch->now_ms, which may be earlier than this script's `now_ms`. A time that has
- * already passed is therefore lowered to fetch->now_ms, so that it does not seem to lie ahead. */
+/* Reads when a queue's limits, schedules or flows next need processing.
+ *
+ * Suppose that the first reply of this fetch had the time 100, this script ran at 105, and a
+ * schedule was due at 103. The worker takes 100 (fetch->now_ms) for the current time, and would
+ * think that the schedule is not due yet. The due time is therefore lowered to 100. */
 static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int64_t now_ms)
 {
     jobq_queue_status status = jobq__redis_next_status(iter);
@@ -96,21 +105,53 @@ static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int
     return status;
 }
 
-/* Reads the reply of reserve.lua, whose header lists the values. The script gives the worker a
- * lease in each queue from which it returns a job. */
+static rds_stored_job next_stored_job(rds_iter *iter)
+{
+    rds_stored_job stored = {0};
+
+    stored.priority = (uint8_t)jobq__redis_next_int(iter);
+    stored.entry = jobq__redis_next_string(iter);
+    stored.deliveries = jobq__redis_next_int(iter);
+    stored.job = jobq__redis_next_string(iter);
+    stored.meta = jobq__redis_next_string(iter);
+    stored.rescue_counters = jobq__redis_next_string(iter);
+    stored.cancel_request = jobq__redis_next_string(iter);
+    /* The reply has this last value only for an entry that was delivered before. */
+    stored.has_attachments = stored.deliveries > 1 && jobq__redis_next_int(iter);
+    return stored;
+}
+
+/* One fetch can run the script several times, so most flags accumulate. */
+static void record_script_flags(rds_fetch *fetch, int64_t flags)
+{
+    /* Whether the worker may keep the jobs of the direct read that follows. */
+    fetch->has_direct_lease = flags & RDS_HAS_DIRECT_LEASE;
+    if (!(flags & RDS_EXHAUSTED)) /* ready jobs remain */
+        fetch->exhausted = false;
+    if (flags & RDS_AVOID_DIRECT_READ) /* there are large, requeued or rescued jobs */
+        fetch->script_only = true;
+    if (flags & RDS_LEASE_STARTED) /* the worker had no valid lease, and was given one */
+        fetch->lease_started = true;
+    if (flags & RDS_JOINED_QUEUE) /* its lease now covers a further queue */
+        fetch->joined_queue = true;
+}
+
+/* Reads the reply of reserve.lua, which ran for the queues from range_start up to range_end. The
+ * reply is a flat list: the time, when maintenance is due, flags, values for each queue, and values
+ * for each job. The script gives the worker a lease in each queue from which it returns a job. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
-    int64_t flags, now_ms;
+    int64_t flags, now_ms, maintenance_due_ms;
     int rc = 0;
 
     if (reply->type != RDS_ARRAY)
         return jobq__redis_reply_error(fetch->store, reply);
 
     now_ms = jobq__redis_next_bounded(&iter);
-    jobq__redis_merge_due_time(fetch, now_ms, jobq__redis_next_bounded(&iter));
+    maintenance_due_ms = jobq__redis_next_bounded(&iter);
+    jobq__redis_merge_due_time(fetch, now_ms, maintenance_due_ms);
     flags = jobq__redis_next_int(&iter);
-    fetch->exhausted = fetch->exhausted && flags & RDS_EXHAUSTED;
     for (size_t i = fetch->range_start; i < fetch->range_end; i++) {
         fetch->streams_in_use[i] = jobq__redis_next_string(&iter);
         if (fetch->exchange->status)
@@ -118,27 +159,15 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     }
 
     while (jobq__redis_has_next(&iter) && rc == 0) {
-        rds_stored_job stored = {0};
-        size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
+        const size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
+        const rds_stored_job stored = next_stored_job(&iter);
 
-        stored.priority = (uint8_t)jobq__redis_next_int(&iter);
-        stored.entry = jobq__redis_next_string(&iter);
-        stored.deliveries = jobq__redis_next_int(&iter);
-        stored.job = jobq__redis_next_string(&iter);
-        stored.meta = jobq__redis_next_string(&iter);
-        stored.rescue_counters = jobq__redis_next_string(&iter);
-        stored.cancel_request = jobq__redis_next_string(&iter);
-        /* The reply has this last value only for an entry that was delivered before. */
-        stored.has_attachments = stored.deliveries > 1 && jobq__redis_next_int(&iter);
         rc = queue < fetch->range_end
                  ? add_to_batch_or_surplus(fetch, queue, &stored, /* has_lease */ true)
                  : jobq__redis_protocol_error(fetch->store);
     }
 
-    fetch->has_direct_lease = flags & RDS_HAS_DIRECT_LEASE;
-    fetch->script_only = fetch->script_only || flags & RDS_AVOID_DIRECT_READ;
-    fetch->lease_started = fetch->lease_started || flags & RDS_LEASE_STARTED;
-    fetch->joined_queue = fetch->joined_queue || flags & RDS_JOINED_QUEUE;
+    record_script_flags(fetch, flags);
     return rc;
 }
 
@@ -173,7 +202,7 @@ static int read_direct_entry(rds_fetch *fetch, const rds_reply *entry)
 
 /* Reads the reply of the direct read: [[stream, [[id, [field, value, ...]], ...]]], or nil. Two
  * errors count as an empty stream: NOGROUP (the stream was deleted) and WRONGTYPE (another program
- * overwrote the key, which the next script that uses it moves aside). */
+ * overwrote the key). */
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 {
     const rds_reply *entries;
@@ -244,7 +273,7 @@ int jobq__redis_requeue_surplus(rds_fetch *fetch)
 }
 
 /* Undoes a failed fetch: requeues its jobs if still connected, and removes them from the batch. The
- * current error is preserved. */
+ * fields *_before describe the batch as it was before the fetch. The current error is preserved. */
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
     jobq_batch *out = fetch->exchange->out;

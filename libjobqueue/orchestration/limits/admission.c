@@ -4,7 +4,8 @@
  * until this code "admits" it, which makes it ready. Blocked jobs belong to groups, such as one per
  * customer, which take turns.
  *
- * Each round of the coordinator (coordinator/round.h) calls jobq__limits_run, which:
+ * A worker that wants jobs runs a "round" (coordinator/round.h), a transaction on the queue's
+ * key-value map. round->demand is how many jobs it wants. The round calls jobq__limits_run, which:
  *
  * 1. loads the groups that the new journal entries (the queue's job events) and timers mention, and
  *    those whose turn is next, so its cost does not grow with the number of groups or jobs;
@@ -13,19 +14,16 @@
  * 4. admits as many jobs as the worker wants and the limits allow (fairness.c);
  * 5. saves the groups, and sets the flags that tell workers whether to run another round.
  *
- * Terms:
+ * For example, the group "acme" has a concurrency of 2, two running jobs and five blocked ones. One
+ * job ends, and the store adds a journal entry. The next round loads acme, lowers its usage to 1,
+ * and admits one job. If no worker wants a job yet, acme enters the index of "runnable" groups,
+ * which is sorted by whose turn is next.
  *
- * - A "round" is one iteration of the coordinator. Its "demand" is how many jobs the worker wants.
- * - A "selector" is a job name, tag or argument that has a limit or pause.
- * - A "lane" has the blocked jobs of one group that match the same selectors. Its name is the group
- *   with the selectors as a suffix, and is what a journal entry has in `group`. The "base" lane has
- *   no selectors.
- * - An "arrival" is a journal entry which says that jobs have become blocked.
- * - The "lookahead" is how many extra groups or jobs to read, to get past those that cannot run.
- *
- * Two indexes in the queue's key-value map are sorted by whose turn is next. The "runnable" keys
- * list the groups that nothing holds back (state.h). A "wait list" has the lanes that wait for the
- * same condition: room in certain selectors, or the end of work of a higher priority (lanes.h).
+ * A job name, tag or argument can have a limit too, and is then called a "selector". If the name
+ * Export has one, acme's blocked exports move from its "base lane" to a lane of their own, so that
+ * they do not hold up its other jobs. The export lanes of all groups are in another index, a "wait
+ * list", which is read only while the limit of Export has room. A lane's name is its group with the
+ * selectors as a suffix. The field `group` of a journal entry holds such a name.
  */
 #include "orchestration/limits/admission.h"
 
@@ -64,6 +62,8 @@ void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
 
 /* ---- changed limits -------------------------------------------------------------------------- */
 
+/* Adds a message to the journal, so that the next round applies a changed limit. `group` is a name,
+ * a prefix such as "customer-*", or empty. The first byte addresses the message to this module. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
 {
     jobq__buf *message = jobq__txn_encoder(txn);
@@ -85,9 +85,9 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* Whether the limit applies to the jobs of a lane. A limit without a subject is that of the whole
- * queue. A new selector is in no lane's name yet, so its jobs are missed here. A worker blocks
- * those when it fetches them. */
+/* Whether the limit applies to the jobs of a lane. A limit without a subject covers the whole
+ * queue. When a job name or tag gets its first limit, no lane has that selector yet, so the result
+ * is false. Workers block such jobs when they fetch them. */
 static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_slice lane)
 {
     if (jobq__rule_has_selector(limit))
@@ -95,6 +95,8 @@ static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_sli
     return !limit->subject.p || jobq__rule_covers_group(limit, jobq__lane_group(lane));
 }
 
+/* After a limit was set, blocks the jobs again that were admitted under the old limit and have not
+ * been fetched. Handles one page of jobs, and returns true if the caller should repeat the call. */
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit)
 {
     /* A range without a lane selects admitted jobs that are still ready, here of any priority. */
@@ -105,8 +107,8 @@ bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *lim
     for (size_t i = 0; i < ready.count; i++)
         if (covers_lane(txn, limit, ready.jobs[i].lane))
             jobq__admission_revoke(txn, &ready.jobs[i]);
-    /* More jobs may follow a full page, but another call sees them only if this one removed
-     * some. */
+    /* Every call reads the first page, so repeating it helps only if this call has moved jobs out
+     * of that page. */
     return ready.count == ready.limit && txn->commit.move_count > 0;
 }
 
@@ -114,35 +116,40 @@ bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *lim
 static void expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
 {
     const size_t count = rules->count;
+    size_t kept = 0;
 
-    rules->count = 0;
     for (size_t i = 0; i < count; i++) {
         const int64_t until_ms = rules->items[i].rule.paused_until_ms;
 
         if (jobq__rule_has_ended(txn, &rules->items[i].rule))
             jobq__limits_announce_change(txn, jobq__rule_group(txn, &rules->items[i]));
         else
-            rules->items[rules->count++] = rules->items[i];
+            rules->items[kept++] = rules->items[i];
         if (until_ms > txn->now_ms && until_ms < JOBQ__UNTIL_RESUMED)
             jobq__txn_wake_by(txn, until_ms);
     }
-    if (rules->count < count)
+    rules->count = kept;
+    if (kept < count)
         jobq__shared_rules_save(txn, rules);
 }
 
-/* A changed limit for a prefix, such as "customer-*", may concern any group, so all groups are then
- * loaded, one page per round. Returns this round's page, which is usually empty. */
-static jobq_kv_range advance_group_scan(admitter *self, const jobq__round *round)
+/* A changed limit for a prefix, such as "customer-*", may concern any group. It starts a scan,
+ * which loads all groups, one page per round. */
+static void start_scan_if_prefix_changed(admitter *self, const jobq__round *round)
 {
-    jobq__txn *txn = self->txn;
-    jobq_kv_range page;
-
     for (size_t i = 0; i < round->entry_count; i++) {
         const jobq_slice group = announced_group(&round->entries[i]);
 
         if (group.n > 0 && ((const char *)group.p)[group.n - 1] == '*')
             self->queue.scan_from = jobq__slice_text("");
     }
+}
+
+/* Returns the scan's next page of groups, which is empty if no scan is in progress. */
+static jobq_kv_range advance_group_scan(admitter *self)
+{
+    jobq__txn *txn = self->txn;
+    jobq_kv_range page;
 
     if (!self->queue.scan_from.p)
         return (jobq_kv_range){0};
@@ -161,12 +168,14 @@ static jobq_kv_range advance_group_scan(admitter *self, const jobq__round *round
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
+/* Whether the list's jobs could be admitted: their selectors have room, and their priority is high
+ * enough. */
 static bool is_worth_reading(admitter *self, const jobq__round *round, const jobq__wait_list *list)
 {
     return jobq__condition_holds(&self->queue.lanes, list->condition, round->min_priority);
 }
 
-/* Prefetches the first keys of each wait list whose condition holds. The lists get equal shares of
+/* Prefetches the first keys of each wait list that is worth reading. The lists get equal shares of
  * MAX_NEXT_GROUPS. */
 static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_t demand)
 {
@@ -190,8 +199,9 @@ static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_
     }
 }
 
-/* Reads the keys of the groups whose turn is next, unless the round's first read has returned
- * them. */
+/* Reads the index keys of the groups whose turn is next. jobq__limits_prefetch has already read one
+ * runnable key for each wanted job. If the last round found that the first groups could not run, it
+ * has asked for `lookahead` more. */
 static void read_next_groups(admitter *self, const jobq__round *round)
 {
     const int64_t demand = jobq__queue_admissible(&self->queue, round->demand);
@@ -207,8 +217,9 @@ static void read_next_groups(admitter *self, const jobq__round *round)
     jobq__txn_fetch(self->txn);
 }
 
-/* Reads the admitted jobs that are still ready and have a priority below min_priority. They use up
- * limits, although workers are busy with jobs of a higher priority. */
+/* Reads the admitted jobs that cannot start. For example, a job of priority 0 was admitted, and
+ * then many jobs of priority 5 were pushed, so that round->min_priority is 5. The first job would
+ * occupy a slot of its limit until they have all run. */
 static void read_overtaken_jobs(admitter *self, const jobq__round *round)
 {
     self->overtaken =
@@ -227,10 +238,9 @@ static void add_group_of(jobq__buf *names, jobq_slice lane)
 }
 
 /* Lists the groups that the round needs, with duplicates. */
-static void list_group_names(admitter *self, const jobq__round *round, jobq__buf *names)
+static void list_group_names(const admitter *self, const jobq__round *round,
+                             const jobq_kv_range *scanned, jobq__buf *names)
 {
-    const jobq_kv_range scanned = advance_group_scan(self, round);
-
     for (size_t i = 0; i < round->entry_count; i++) {
         const jobq_journal_entry *entry = &round->entries[i];
 
@@ -248,21 +258,21 @@ static void list_group_names(admitter *self, const jobq__round *round, jobq__buf
             add_group_of(names, jobq__wait_list_lane(list, i, NULL));
     for (size_t i = 0; i < self->overtaken.count; i++)
         add_group_of(names, self->overtaken.jobs[i].lane);
-    for (size_t i = 0; i < scanned.count; i++)
-        add_group_of(names, jobq__key_group(scanned.items[i].key));
-    /* The hidden group of the jobs without a group has no keys in wait lists, so every round loads
-     * it. */
+    for (size_t i = 0; i < scanned->count; i++)
+        add_group_of(names, jobq__key_group(scanned->items[i].key));
+    /* Jobs that were pushed without a group are in the default group. It has no keys in wait lists,
+     * so every round loads it. */
     if (self->queue.has_default_group)
         add_group_of(names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
 }
 
-static void load_groups(admitter *self, const jobq__round *round)
+static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_range *scanned)
 {
     jobq__buf list = {0};
     jobq_slice *names;
     size_t count, distinct = 0;
 
-    list_group_names(self, round, &list);
+    list_group_names(self, round, scanned, &list);
     if (list.failed)
         jobq__txn_fail(self->txn, jobq__error_nomem());
     names = (void *)list.p;
@@ -299,6 +309,10 @@ static jobq__group_state *find_group(const admitter *self, jobq_slice lane)
 
 /* ---- damaged records ------------------------------------------------------------------------- */
 
+/* A record is "unreadable" if it cannot be decoded. One such record must not stop the whole queue.
+ * The round therefore postpones only the "inputs" (timers and journal entries) that need the
+ * record, and repairs the indexes. */
+
 /* Marks a postponed journal entry whose retry must update only its group, because the queue's
  * counts already include it. It is stored in `reason`, which such an entry no longer needs. */
 enum { ALREADY_APPLIED_TO_QUEUE = 0xff };
@@ -321,30 +335,43 @@ static jobq_slice group_of_input(const jobq__input *input)
     return announced_group(&entry);
 }
 
-/* Postpones the timers and entries whose group or queue has an unreadable record. Giving an input a
- * `problem` makes the commit set it aside for a retry (coordinator/txn/aside.h). The round itself
- * succeeds, so flows and other groups are not delayed. */
+/* Gives the input a `problem`, which makes the commit set it aside for a retry
+ * (coordinator/txn/aside.h). */
+static void set_aside(jobq__txn *txn, jobq__input *input, const char *damaged_record)
+{
+    jobq_journal_entry *entry = &input->entry;
+
+    jobq__buf_addf(jobq__txn_encoder(txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
+    input->problem = jobq__txn_encoded(txn);
+
+    /* The same entry may also tell a batch or chain that its job has ended. This round still
+     * handles that event, so it is removed from the postponed copy, or the job would count
+     * twice. */
+    entry->event = JOBQ_JOB_EVENT_NONE;
+    entry->id = entry->header = jobq__slice(NULL, 0);
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE)
+        entry->data = jobq__slice(NULL, 0);
+}
+
 static void set_aside_inputs_of_damaged_records(const admitter *self, const jobq__round *round)
 {
     for (jobq__input *input = round->inputs; input < round->inputs + round->input_count; input++) {
-        const jobq_slice name = input->problem.p ? jobq__slice(NULL, 0) : group_of_input(input);
-        const jobq__group_state *group = name.p && self->groups ? find_group(self, name) : NULL;
-        const char *damaged_record = group ? group->unreadable : self->queue.unreadable;
-        jobq_journal_entry *entry = &input->entry;
+        const jobq__group_state *group;
+        jobq_slice name;
 
-        if (!name.p || !damaged_record)
+        if (input->problem.p) /* already set aside */
             continue;
-        jobq__buf_addf(jobq__txn_encoder(self->txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
-        input->problem = jobq__txn_encoded(self->txn);
+        name = group_of_input(input);
+        if (!name.p)
+            continue;
 
-        /* The retry must repeat only what this round leaves undone. The job's event is removed from
-         * the postponed copy, because this round still passes it to the job's flow. */
-        if (group)
-            entry->reason = ALREADY_APPLIED_TO_QUEUE;
-        entry->event = JOBQ_JOB_EVENT_NONE;
-        entry->id = entry->header = jobq__slice(NULL, 0);
-        if (entry->kind != JOBQ_JOURNAL_MESSAGE)
-            entry->data = jobq__slice(NULL, 0);
+        group = self->groups ? find_group(self, name) : NULL;
+        if (group && group->unreadable) {
+            set_aside(self->txn, input, group->unreadable);
+            input->entry.reason = ALREADY_APPLIED_TO_QUEUE;
+        } else if (!group && self->queue.unreadable) {
+            set_aside(self->txn, input, self->queue.unreadable);
+        }
     }
 }
 
@@ -363,9 +390,23 @@ static void restore_keys_later(admitter *self)
     jobq__txn_wake_by(self->txn, self->txn->now_ms);
 }
 
-/* Repairs the part of the runnable index that was read, and the queue's count of its keys. A key is
- * deleted if its group is unreadable or has another key, because it would stay first forever. */
-static void delete_stale_runnable_keys(admitter *self)
+/* An index key is valid if the group's record is readable and refers to the same key. */
+static bool is_valid_runnable_key(jobq__txn *txn, const jobq__group_state *group, jobq_slice key)
+{
+    return group && !group->unreadable &&
+           jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name));
+}
+
+static bool is_valid_wait_list_key(jobq__txn *txn, jobq__group_state *group, jobq_slice lane,
+                                   jobq_slice key)
+{
+    return group && !group->unreadable &&
+           jobq__slice_equal(key, jobq__lane_get(txn, &group->base, jobq__lane_suffix(lane))->key);
+}
+
+/* Repairs the part of the runnable index that was read, and the queue's count of its keys. Saving a
+ * group never moves an invalid key, so that key would stay at the front of the index forever. */
+static void repair_runnable_index(admitter *self)
 {
     const jobq_kv_range *next_groups = &self->next_groups;
     jobq__txn *txn = self->txn;
@@ -381,11 +422,10 @@ static void delete_stale_runnable_keys(admitter *self)
         const jobq_slice key = next_groups->items[i].key;
         const jobq__group_state *group = find_group(self, jobq__runnable_key_group(key));
 
+        if (is_valid_runnable_key(txn, group, key))
+            continue;
         if (group && group->unreadable)
             examine_later(txn, group->name);
-        else if (group &&
-                 jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name)))
-            continue;
         jobq__txn_delete(txn, key);
         queue->runnable_groups--;
         is_damaged = true;
@@ -394,27 +434,22 @@ static void delete_stale_runnable_keys(admitter *self)
         restore_keys_later(self);
 }
 
-/* Repairs the part of a wait list that was read. A key is deleted if its group is unreadable, or if
- * it is not the key that its lane has on record. */
-static void delete_stale_wait_list_keys(admitter *self, jobq__wait_list *list)
+/* Repairs the part of a wait list that was read. */
+static void repair_wait_list(admitter *self, jobq__wait_list *list)
 {
     for (size_t i = 0; i < list->page.count; i++) {
         const jobq_slice key = list->page.items[i].key, name = jobq__wait_list_lane(list, i, NULL);
         jobq__group_state *group = find_group(self, name);
 
-        if (group && group->unreadable) {
+        if (is_valid_wait_list_key(self->txn, group, name, key))
+            continue;
+        if (group && group->unreadable)
             examine_later(self->txn, group->name);
-        } else if (group) {
-            const jobq__lane *lane =
-                jobq__lane_get(self->txn, &group->base, jobq__lane_suffix(name));
-
-            if (jobq__slice_equal(key, lane->key))
-                continue;
-        }
         jobq__txn_delete(self->txn, key);
         restore_keys_later(self);
     }
-    /* Saving the groups sets this again if one of them stays in the list. */
+    /* If the whole list was read, assume that it is empty. Saving a group that stays in the list
+     * sets has_keys again. */
     if (list->page.limit > 0)
         list->has_keys = list->page.more;
 }
@@ -486,16 +521,16 @@ static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
     jobq__usage_change(&group->usage, entry->old_admission, entry->new_admission,
                        count_changed_jobs(entry));
     if (selectors.n > 0) {
-        /* In an ordered group, whose jobs run strictly in sequence, a changed job may have returned
-         * to its lane for a retry. This round may not have read that arrival, so it assumes one.
-         * The next job could otherwise overtake the retry. */
+        /* The jobs of an ordered group run strictly in sequence. When one fails and returns to its
+         * lane, the store writes a CHANGE and an ARRIVAL. This round may have read only the CHANGE,
+         * so it assumes the ARRIVAL. The next job could otherwise overtake the retry. */
         if (entry->kind == JOBQ_JOURNAL_ARRIVAL || entry->old_admission & JOBQ_ADMISSION_ORDERED)
             jobq__lane_get(self->txn, &group->base, selectors)->has_jobs = true;
     } else if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
         jobq__group_set_counts(group, group->arrived + entry->count, group->taken);
     } else if (entry->kind == JOBQ_JOURNAL_SHORTFALL) {
-        /* `mark` is the value that `arrived` had when the store found the lane empty, so at least
-         * that many jobs have left. */
+        /* `mark` is the value that `arrived` had when the store found the lane empty. If it is 10
+         * and `arrived` is now 12, at most 2 jobs remain. */
         jobq__group_set_counts(group, group->arrived, jobq__max(group->taken, entry->mark));
     }
 }
@@ -515,8 +550,9 @@ static void revoke_overtaken_jobs(admitter *self)
     }
 }
 
-/* Returns the position in the serving order up to which the round has loaded every runnable group.
- * Its turn is INT64_MAX if there is no such bound. */
+/* Returns the last runnable group that was read, and its turn. Groups that were not read come next,
+ * so fairness.c knows the serving order only up to this place. The turn is INT64_MAX if there is no
+ * such bound. */
 static jobq__place last_known_place(const admitter *self)
 {
     const jobq_kv_range *next = &self->next_groups;
@@ -527,34 +563,40 @@ static jobq__place last_known_place(const admitter *self)
     return last ? (jobq__place){last->turn, last->name} : (jobq__place){.turn = INT64_MAX};
 }
 
-/* Loads the queue's state, applies ended pauses and the journal to it, and loads the groups.
- * self->groups stays NULL if the queue's state is unreadable. */
-static void load_and_update_queue(admitter *self, const jobq__round *round)
+static void update_queue(admitter *self, const jobq__round *round)
 {
-    jobq__queue_state_load(self->txn, &self->queue);
-    expire_pauses(self->txn, &self->queue.rules);
-    if (self->queue.unreadable)
-        return;
     for (size_t i = 0; i < round->entry_count; i++)
         apply_to_queue(self, &round->entries[i]);
+}
+
+static void find_and_load_groups(admitter *self, const jobq__round *round)
+{
+    jobq_kv_range scanned;
+
     read_next_groups(self, round);
     read_overtaken_jobs(self, round);
-    load_groups(self, round);
+    start_scan_if_prefix_changed(self, round);
+    scanned = advance_group_scan(self);
+    load_groups(self, round, &scanned);
+}
+
+static void repair_indexes(admitter *self)
+{
+    repair_runnable_index(self);
+    for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
+        repair_wait_list(self, list);
+    if (self->queue.may_lack_keys)
+        forget_missing_keys(self);
 }
 
 static void update_groups(admitter *self, const jobq__round *round)
 {
-    delete_stale_runnable_keys(self);
-    for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
-        delete_stale_wait_list_keys(self, list);
-    if (self->queue.may_lack_keys)
-        forget_missing_keys(self);
-
     for (size_t i = 0; i < round->entry_count; i++)
         apply_to_group(self, &round->entries[i]);
     for (size_t i = 0; i < round->arrival_count; i++)
         apply_to_group(self, &round->arrivals[i]);
     revoke_overtaken_jobs(self);
+    /* A group that was idle gets no credit for the turns that it has missed. */
     for (size_t i = 0; i < self->group_count; i++)
         jobq__turn_catch_up(&self->groups[i], self->queue.clock);
 }
@@ -570,8 +612,10 @@ static uint8_t remaining_work_flags(admitter *self, uint8_t min_priority)
     if (has_room && jobq__queue_has_runnable(queue, /* min_priority */ 0))
         flags |= JOBQ_QUEUE_HAS_RUNNABLE;
 
-    /* If nothing is left to admit or revoke at min_priority, the high bits of the flags store that
-     * priority. Further fetches of such jobs then need no round (see jobq__round_has_work). */
+    /* Suppose that workers are busy with jobs of priority 5, and only jobs of priority 0 are
+     * blocked. Each fetch would start a round that admits nothing. To prevent that, the high bits
+     * of the flags store the priority at which nothing is left to admit or revoke (see
+     * jobq__round_has_work). */
     if (flags && has_read_all_overtaken) {
         const bool can_admit = has_room && jobq__queue_has_runnable(queue, min_priority);
 
@@ -586,15 +630,23 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
     jobq__txn *txn = round->txn;
     admitter self = {.txn = txn, .next_groups = *next_groups};
 
-    load_and_update_queue(&self, round);
+    jobq__queue_state_load(txn, &self.queue);
+    expire_pauses(txn, &self.queue.rules);
+    if (!self.queue.unreadable) {
+        update_queue(&self, round);
+        find_and_load_groups(&self, round);
+    }
+
     set_aside_inputs_of_damaged_records(&self, round);
     if (self.queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
         examine_later(txn, jobq__slice_text(""));
-    /* These two flags describe the rules. The others describe remaining work, and are set below. */
+    /* Keep the two flags that say which kinds of limits the queue has. The flags for remaining work
+     * are recomputed below. */
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !self.groups)
         return;
 
+    repair_indexes(&self);
     update_groups(&self, round);
     jobq__admit_fairly(round, &self.queue, self.groups, self.group_count, last_known_place(&self));
     for (size_t i = 0; i < self.group_count; i++)

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads and saves what the coordinator (coordinator/round.h) remembers about limits between its
- * rounds. admission.c is the main caller. There are three kinds of keys:
+ * Loads and saves the counters behind a queue's concurrency and rate limits. Each pass of
+ * admission.c (a "round") loads them, makes some waiting ("blocked") jobs ready, and saves them.
  *
- *     QUEUE_STATE             the usage of the queue's limits, and its counts of groups
- *     GROUP, name             the usage of the group's limits, its next turn, and its lanes
- *     RUNNABLE, turn, name    an index of the groups that could start a job, in serving order
+ * Suppose that each customer's jobs are a group with a concurrency of 2, and that "acme" has one
+ * running job and five blocked ones. The queue's key-value map then has:
  *
- * The keys of an idle group or queue are deleted. The end of the file rebuilds damaged records.
+ *     QUEUE_STATE              the totals of all groups
+ *     GROUP, "acme"            its usage (1 of 2 slots), its 5 blocked jobs, and its turn, say 70
+ *     RUNNABLE, 70, "acme"     an index entry, present while the group could start another job
  *
- * - A "round" is one iteration of the coordinator.
- * - A "group" is a set of jobs that share limits. They are "blocked" until a round "admits" them,
- *   which makes them ready. The "usage" counts how much of the limits is in use (usage.h).
- * - A "turn" is the virtual time at which a group is served next (fairness.h).
- * - A "selector" is a job name, tag or argument that has a limit or pause.
- * - A "lane" has the blocked jobs of a group that match the same selectors. The "base" lane has
- *   none. Lanes that wait for a selector are indexed in "wait lists" instead of RUNNABLE (lanes.h).
+ * The group with the lowest turn is served next (fairness.h), so a round reads only the start of
+ * the index. The keys of an idle group or queue are deleted.
+ *
+ * A job name, tag or argument can have a limit too, and is then called a "selector". If the name
+ * Export has one, acme's blocked exports move from its "base lane" to a lane of their own, so that
+ * they do not hold up its other jobs. Such lanes are indexed in "wait lists" instead of RUNNABLE
+ * (lanes.h).
  */
 #include "orchestration/limits/state.h"
 
@@ -36,18 +37,18 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
 }
 
-/* out->rules must be set. Returns false if the record is unreadable. */
+/* out->rules, the configured limits, must be set. Returns false if the record is unreadable. */
 static bool decode_queue(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
 {
     jobq__decoder in = jobq__record_open(value);
 
-    out->clock = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
-    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
-    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
-    out->scan_from = jobq__decode_bytes(&in);
-    out->may_lack_keys = jobq__decode_byte(&in);
+    out->clock = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN); /* the turn that was served last */
+    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);   /* GROUP keys */
+    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT); /* RUNNABLE keys */
+    out->scan_from = jobq__decode_bytes(&in);    /* where a scan of all groups continues */
+    out->may_lack_keys = jobq__decode_byte(&in); /* the indexes were found damaged */
     out->has_default_group = jobq__decode_byte(&in);
-    out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS);
+    out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS); /* extra groups to read */
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
     jobq__queue_lanes_decode(&out->lanes, &in);
     out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
@@ -85,8 +86,9 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 
     if (queue->active_groups <= 0) /* without groups, all wait lists are empty */
         queue->lanes.lists = NULL;
+    /* The end_round functions set timers for when a rate limit will allow another job. */
     uses_selectors = jobq__queue_lanes_end_round(&queue->lanes);
-    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""),
+    jobq__usage_end_round(txn, &queue->usage, /* no group */ jobq__slice_text(""),
                           jobq__queue_has_runnable(queue, /* min_priority */ 0));
     if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage) && !uses_selectors)
         jobq__txn_delete(txn, queue_key(txn));
@@ -94,12 +96,14 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
         put_queue(txn, queue);
 }
 
+/* Updates the usage of the queue and of `selectors` after the JOBQ_ADMISSION_* flags of `count`
+ * jobs have changed. The flags say what a job occupies, such as a concurrency slot. */
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count)
 {
-    /* The flag ORDERED lets a job keep its concurrency slot while it waits for a retry, so that its
-     * group stays in order. That must not hold up the rest of the queue, so the flag is ignored
-     * here. */
+    /* In a group whose jobs run in strict order, a failed job keeps the group's slot until its
+     * retry, so that the next job cannot overtake it. It must not keep the queue's slot too, so its
+     * flag ORDERED is ignored here. */
     const uint8_t mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
 
     jobq__usage_change(&queue->usage, old_flags & mask, new_flags & mask, count);
@@ -107,6 +111,7 @@ void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, ui
                                  count);
 }
 
+/* Returns how many of the `demand` wanted jobs the queue's own limit and one commit allow. */
 int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand)
 {
     return jobq__min(demand < JOBQ_KV_MAX_ITEMS ? (int64_t)demand : JOBQ_KV_MAX_ITEMS,
@@ -146,7 +151,9 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Adds, moves or deletes the group's key in the RUNNABLE index. A turn of 0 stands for no key. */
+/* Adds, moves or deletes the group's key in the RUNNABLE index. runnable_turn is the turn in the
+ * stored key, or 0 if there is no key. A "conditional" lane waits for a selector or for more urgent
+ * jobs, and is in a wait list instead. */
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
@@ -168,6 +175,7 @@ static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
+/* Returns the group's name, which follows the byte for the kind of key. */
 jobq_slice jobq__key_group(jobq_slice key)
 {
     return jobq__slice((const char *)key.p + 1, key.n - 1);
@@ -192,8 +200,9 @@ void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t t
     group->base.has_jobs = arrived > taken;
 }
 
-/* Corrects the number of jobs in the base lane to `count`. The totals must never decrease, so this
- * counts all earlier jobs as taken, and `count` jobs as newly arrived. */
+/* Corrects the number of jobs in the base lane to `count`, for example after blocked jobs were
+ * deleted. Pending job events refer to earlier totals, so the totals must never decrease.
+ * Correcting 10 arrived and 4 taken to 2 jobs therefore gives 12 arrived and 10 taken. */
 void jobq__group_recount(jobq__group_state *group, int64_t count)
 {
     if (group->arrived - group->taken != count)
@@ -252,6 +261,8 @@ static bool has_blocked_jobs(const jobq__group_state *group)
     return false;
 }
 
+/* Writes or deletes the group's record and index keys, and updates the counts of groups in
+ * `queue`. */
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
@@ -263,7 +274,8 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     update_runnable_key(txn, queue, group);
     jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
                             jobq__group_has_room(group));
-    if (!jobq__group_is_visible(group->name)) /* the hidden group of jobs without a group */
+    /* Jobs that were pushed without a group are in the default group, which users do not see. */
+    if (!jobq__group_is_visible(group->name))
         queue->has_default_group = is_active;
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;
@@ -274,6 +286,23 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
 }
 
 /* ---- damaged records ------------------------------------------------------------------------- */
+
+static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__queue_state *queue)
+{
+    const jobq__rule no_limit = {0};
+    jobq__group_state group = {.name = jobq__key_group(record->key)};
+
+    queue->active_groups++;
+    if (!decode_group(txn, record->value, &no_limit, &group))
+        return;
+    if (group.runnable_turn > 0) {
+        queue->runnable_groups++;
+        if (queue->clock == 0 || group.runnable_turn < queue->clock)
+            queue->clock = group.runnable_turn;
+    }
+    queue->usage.admitted += group.usage.admitted;
+    queue->usage.unstarted += group.usage.unstarted;
+}
 
 /* Replaces the queue's record by one that is computed from the records of its groups. Its virtual
  * clock restarts at the earliest turn of a runnable group. */
@@ -290,23 +319,14 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 
     jobq__txn_delete(txn, key);
     while (jobq__txn_next_page(txn, &page))
-        for (size_t i = 0; i < page.count; i++) {
-            jobq__group_state group = {.name = jobq__key_group(page.items[i].key)};
-
-            queue.active_groups++;
-            if (!decode_group(txn, page.items[i].value, &(jobq__rule){0}, &group))
-                continue;
-            queue.runnable_groups += group.runnable_turn > 0;
-            if (group.runnable_turn > 0 && (!queue.clock || group.runnable_turn < queue.clock))
-                queue.clock = group.runnable_turn;
-            queue.usage.admitted += group.usage.admitted;
-            queue.usage.unstarted += group.usage.unstarted;
-        }
+        for (size_t i = 0; i < page.count; i++)
+            add_group_to_totals(txn, &page.items[i], &queue);
     if (queue.active_groups > 0)
         put_queue(txn, &queue);
 }
 
-/* Lists all blocked jobs of the group, and adds the lanes in which they are to `group`. */
+/* Recreates the group's lanes from its blocked jobs. Each job has the selectors of its lane as a
+ * suffix of its group name. */
 static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
@@ -319,7 +339,7 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 
     do {
         jobq__batch_reset(&page);
-        jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
+        jobq__txn_fail(txn, jobq__store_list(txn->store, &list)); /* records an error, if any */
         for (const jobq_record *job = page.first; job && !txn->error; job = job->next) {
             const jobq_slice selectors = jobq__txn_copy(txn, jobq__lane_suffix(job->group));
 
@@ -345,16 +365,29 @@ static void rebuild_group(jobq__txn *txn, jobq_slice key)
     put_group(txn, key, &group);
 }
 
+static void reset_group_if_unreadable(jobq__txn *txn, jobq_slice name)
+{
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, name);
+    const jobq__rule no_limit = {0};
+    jobq__group_state group = {.name = name};
+
+    if (!decode_group(txn, jobq__txn_get(txn, key), &no_limit, &group))
+        rebuild_group(txn, key);
+}
+
+static void reset_queue_if_unreadable(jobq__txn *txn)
+{
+    const jobq_slice key = queue_key(txn);
+    jobq__queue_state queue = {0};
+
+    if (!decode_queue(txn, jobq__txn_get(txn, key), &queue))
+        rebuild_queue(txn, key);
+}
+
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
 {
-    const jobq_slice key =
-        jobq__txn_key(txn, group.p ? JOBQ__KEY_GROUP : JOBQ__KEY_QUEUE_STATE, group);
-    const jobq_slice value = jobq__txn_get(txn, key);
-    jobq__queue_state queue_state = {0};
-    jobq__group_state group_state = {.name = group};
-
-    if (group.p && !decode_group(txn, value, &(jobq__rule){0}, &group_state))
-        rebuild_group(txn, key);
-    else if (!group.p && !decode_queue(txn, value, &queue_state))
-        rebuild_queue(txn, key);
+    if (group.p)
+        reset_group_if_unreadable(txn, group);
+    else
+        reset_queue_if_unreadable(txn);
 }

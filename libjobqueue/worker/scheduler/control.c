@@ -4,6 +4,10 @@
  * number that comes back with every lease renewal and every exchange (the call that acknowledges
  * and fetches jobs). The requests themselves are read only when that number changes.
  *
+ * seen_version is the latest version that the store has reported. pauses_version and
+ * cancels_version are the versions at which the pauses and the cancellations were last read, so a
+ * read is due when one of them differs from seen_version. All three start at -1.
+ *
  * A pause applies to a queue, or to the whole worker. In the second case all its queues count as
  * paused. Results go into scheduler->input, from which policy.c selects the next actions.
  */
@@ -43,8 +47,9 @@ static void update_served_queues(jobq__scheduler *scheduler)
     jobq__active_set_pauses(scheduler, control->paused);
     scheduler->input.control.all_paused =
         control->served_count == 0 && scheduler->worker->queue_count > 0;
-    /* Fetches normally report when maintenance is due. With the last queue paused there are no more
-     * fetches, so run maintenance now, which also schedules its next run. */
+    /* Maintenance makes delayed jobs ready and recovers the jobs of dead workers. The worker
+     * normally learns from its fetches when that is due, but it stops fetching once all queues are
+     * paused. So maintenance runs now, and each run schedules the next. */
     if (scheduler->input.control.all_paused && was_serving)
         scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
 }
@@ -54,8 +59,6 @@ int jobq__control_init(jobq__scheduler *scheduler)
     jobq__control *control = scheduler->control;
     const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
 
-    /* These are the latest version that the store has reported, and the versions at which the
-     * pauses and the cancellations were last read. -1 means none yet. */
     control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->requests.paused_until_ms = JOBQ__NOT_PAUSED;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
@@ -88,6 +91,7 @@ static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
 
+    /* A wait on the store has reported a change, or nothing has been read yet. */
     if (control->change_reported || control->pauses_version < 0)
         return JOBQ__DUE_NOW;
     return control->seen_version != control->pauses_version
@@ -124,93 +128,123 @@ static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *in
     return scheduler->control->is_worker_paused;
 }
 
-static void requeue_paused_jobs(jobq__scheduler *scheduler)
+/* Moves the paused jobs that child processes have not started back to the prefetched jobs. */
+static void take_back_paused_jobs(jobq__scheduler *scheduler)
 {
-    jobq__inflight *inflight, *other;
+    jobq__inflight *inflight, *previous;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
-            other = inflight->prev;
+        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = previous) {
+            previous = inflight->prev;
             if (is_paused(scheduler, inflight))
                 jobq__jobs_revoke(scheduler, inflight);
         }
-    for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = other) {
-        other = inflight->next;
+}
+
+static void requeue_paused_jobs(jobq__scheduler *scheduler)
+{
+    jobq__inflight *inflight, *next;
+
+    take_back_paused_jobs(scheduler);
+    for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
+        next = inflight->next;
         if (is_paused(scheduler, inflight))
             jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }
 
-/* Applies pauses that have begun (or ended, if `paused` is false). Returns whether any did. */
-static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
+static void report_queue_change(jobq__scheduler *scheduler, jobq_slice queue, bool paused)
 {
+    jobq__logger_paused(scheduler->logger, paused, queue);
+    jobq__event_queue_add(scheduler, paused ? "queue.paused" : "queue.resumed", queue, NULL, 0);
+}
+
+typedef enum { PAUSE_UNCHANGED, PAUSE_BEGUN, PAUSE_ENDED } pause_change;
+
+static pause_change classify_change(bool was_paused, bool paused)
+{
+    if (paused == was_paused)
+        return PAUSE_UNCHANGED;
+    return paused ? PAUSE_BEGUN : PAUSE_ENDED;
+}
+
+/* Updates control->paused for the queues with this kind of change. Returns whether any had it. */
+static bool update_queue_pauses(jobq__scheduler *scheduler, pause_change change, bool reports)
+{
+    jobq__control *control = scheduler->control;
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
     bool changed = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        const bool is_active = scheduler->control->is_worker_paused ||
-                               jobq__pause_is_active(scheduler->control->until_ms[i], store_now_ms);
+        const bool paused =
+            control->is_worker_paused || jobq__pause_is_active(control->until_ms[i], store_now_ms);
 
-        if (is_active != paused || scheduler->control->paused[i] == paused)
+        if (classify_change(control->paused[i], paused) != change)
             continue;
-        scheduler->control->paused[i] = paused;
+        control->paused[i] = paused;
         changed = true;
-        if (scheduler->control->silent)
-            continue;
-        jobq__logger_paused(scheduler->logger, paused, scheduler->queues[i]);
-        jobq__event_queue_add(scheduler, paused ? "queue.paused" : "queue.resumed",
-                              scheduler->queues[i], NULL, 0);
+        if (reports)
+            report_queue_change(scheduler, scheduler->queues[i], paused);
     }
     return changed;
+}
+
+/* Returns the store's time at which the first pause of a queue expires, or 0. */
+static int64_t earliest_queue_pause_end(const jobq__scheduler *scheduler)
+{
+    const jobq__control *control = scheduler->control;
+    int64_t earliest = 0;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        const int64_t until_ms = control->paused[i] ? control->until_ms[i] : 0;
+
+        if (until_ms > 0 && (earliest == 0 || until_ms < earliest))
+            earliest = until_ms;
+    }
+    return earliest;
 }
 
 /* Returns the monotonic time at which the next pause expires, or 0. */
 static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
-    int64_t next = control->is_worker_paused ? control->requests.paused_until_ms : 0;
+    const int64_t end_ms = control->is_worker_paused ? control->requests.paused_until_ms
+                                                     : earliest_queue_pause_end(scheduler);
 
-    for (size_t i = 0; i < scheduler->worker->queue_count && !control->is_worker_paused; i++) {
-        const int64_t until_ms =
-            scheduler->control->paused[i] ? scheduler->control->until_ms[i] : 0;
-
-        if (until_ms > 0 && (next == 0 || until_ms < next))
-            next = until_ms;
-    }
-    return next ? scheduler->now_ms + (next - jobq__scheduler_store_now(scheduler)) : 0;
+    return end_ms ? scheduler->now_ms + (end_ms - jobq__scheduler_store_now(scheduler)) : 0;
 }
 
-/* Applies the start or end of a pause of this worker or its host. Returns true if such a pause has
- * just begun. */
-static bool update_worker_pause(jobq__scheduler *scheduler)
+/* Applies the start or end of a pause of this worker or its host. */
+static pause_change update_worker_pause(jobq__scheduler *scheduler, bool reports)
 {
     jobq__control *control = scheduler->control;
     const bool paused = jobq__pause_is_active(control->requests.paused_until_ms,
                                               jobq__scheduler_store_now(scheduler));
+    const pause_change change = classify_change(control->is_worker_paused, paused);
 
     scheduler->input.control.paused_by_id = paused && control->requests.is_paused_by_id;
-    if (paused == control->is_worker_paused)
-        return false;
-    if (!control->silent && !control->single_job)
+    if (change == PAUSE_UNCHANGED)
+        return change;
+    if (reports && !control->single_job)
         jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
                           paused ? "has begun" : "has ended");
     control->is_worker_paused = paused;
-    control->silent = true; /* see apply_pauses */
     scheduler->input.hooks.poll = !paused;
-    return paused;
+    return change;
 }
 
 /* Applies the pauses that have begun or ended, and returns the unstarted jobs of paused queues to
- * the store.
- *
- * control->silent suppresses the log lines and events about queues for one call. It is set when the
- * whole worker is paused or resumed, because the queues themselves have not changed. It is also set
- * when this process replaces a crashed one, which has already reported the pauses. */
+ * the store. */
 static void apply_pauses(jobq__scheduler *scheduler)
 {
-    const bool worker_paused = update_worker_pause(scheduler);
-    const bool ended = update_paused_queues(scheduler, /* paused */ false),
-               begun = update_paused_queues(scheduler, /* paused */ true) || worker_paused;
+    /* A process that replaces a crashed one starts silent, so as not to report the pauses twice. */
+    const bool reports = !scheduler->control->silent;
+    const pause_change worker_change = update_worker_pause(scheduler, reports);
+    /* A pause of the whole worker is reported once, and not again for each queue. */
+    const bool reports_queues = reports && worker_change == PAUSE_UNCHANGED;
+    const bool ended = update_queue_pauses(scheduler, PAUSE_ENDED, reports_queues);
+    const bool begun =
+        update_queue_pauses(scheduler, PAUSE_BEGUN, reports_queues) || worker_change == PAUSE_BEGUN;
 
     scheduler->control->silent = false;
     scheduler->input.control.pause_end_ms = next_pause_end_ms(scheduler);
@@ -230,9 +264,7 @@ void jobq__control_tick(jobq__scheduler *scheduler)
         apply_pauses(scheduler);
 }
 
-/* Appends `head` and the paused (or unpaused) queues, and returns their number. The stop message
- * lists them because a worker that exits when its queues are empty treats paused queues, and those
- * vetoed by a `looping` listener, as empty. */
+/* Appends `head` and the paused (or unpaused) queues, and returns their number. */
 static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, const char *head,
                           bool paused)
 {
@@ -247,6 +279,9 @@ static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, con
     return n;
 }
 
+/* Formats a suffix such as " (paused: mail; vetoed: default)" for the message that the worker stops
+ * because its queues are empty. The listed queues may still have jobs. Queues are "vetoed" while a
+ * listener of the application's `looping` event forbids new jobs. */
 void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};
@@ -265,61 +300,79 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
+/* The store records two kinds of restart requests:
+ *
+ * - A request for all workers increments the counter `generation`.
+ * - A "targeted" request, for certain queues or worker names, is stored with its control version.
+ *
+ * A "mark" is a generation and a control version. The worker restarts for any request after the
+ * mark at which it started. Marks are in the control block, which the worker's processes share. */
+
+/* Returns the mark at which the worker started, and sets it if it is unknown. If the store has
+ * been emptied, its counters are below the mark. The mark is then lowered, or the worker would miss
+ * the next request. */
+static jobq_restart_mark update_start_mark(jobq__scheduler *scheduler, const jobq_control *current)
+{
+    jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
+    jobq_restart_mark mark = jobq__shared_mark_get(shared);
+
+    if (mark.generation == JOBQ__RESTART_MARK_UNKNOWN || current->generation < mark.generation)
+        mark.generation = current->generation;
+    if (mark.control_version < 0 || current->control_version < mark.control_version)
+        mark.control_version = current->control_version;
+    jobq__shared_mark_set(shared, mark);
+    return mark;
+}
+
 /* Returns the control version of the latest restart request for this worker's queues or name, 0 if
  * there is none, or an error code. */
-static int64_t read_targeted_restart(jobq__scheduler *scheduler)
+static int64_t find_targeted_restart(jobq__scheduler *scheduler, int64_t start_version,
+                                     int64_t current_version)
 {
     const char *name = scheduler->settings->name;
 
+    if (current_version == start_version) /* no request since the worker started */
+        return 0;
+    if (current_version == scheduler->control->pauses_version) /* no request since the last read */
+        return scheduler->control->targeted_restart;
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     return jobq__restart_latest(scheduler->store, scheduler->queues, scheduler->worker->queue_count,
                                 jobq__slice_text(name ? name : ""));
 }
 
 /* Sets input.control.restart if a restart has been requested since the worker started. Returns 0 or
- * an error code. `mark` holds two counters of the store from the time of that start:
- * - `generation` is incremented by a request to restart all workers.
- * - `control_version` is compared with the version of a request for certain queues or worker
- *   names. */
+ * an error code. */
 static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control *current)
 {
-    jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
-    jobq_restart_mark mark = jobq__shared_mark_get(shared);
-    int64_t request_version = scheduler->control->targeted_restart;
+    jobq_restart_mark start, seen;
+    int64_t request_version;
 
-    if (scheduler->control->single_job)
+    if (scheduler->control->single_job) /* run_next() returns after one job anyway */
         return 0;
 
-    /* The first read sets the mark. Counters below the mark mean that the store was replaced or
-     * emptied. The worker then adopts them, or it would miss the next request. */
-    if (mark.generation == JOBQ__RESTART_MARK_UNKNOWN || current->generation < mark.generation)
-        mark.generation = current->generation;
-    if (mark.control_version < 0 || current->control_version < mark.control_version)
-        mark.control_version = current->control_version;
-    jobq__shared_mark_set(shared, mark);
-
-    /* Targeted requests take another store call, which is made only if the version has changed. */
-    if (current->control_version == mark.control_version)
-        request_version = 0;
-    else if (current->control_version != scheduler->control->pauses_version)
-        request_version = read_targeted_restart(scheduler);
+    start = update_start_mark(scheduler, current);
+    request_version =
+        find_targeted_restart(scheduler, start.control_version, current->control_version);
     if (request_version < 0)
         return (int)request_version;
     scheduler->control->targeted_restart = request_version;
-    if (current->generation > mark.generation || request_version > mark.control_version)
+    if (current->generation > start.generation || request_version > start.control_version)
         scheduler->input.control.restart = true;
 
-    /* The worker that replaces this one ignores the requests up to seen_mark. */
-    mark.generation = current->generation;
-    mark.control_version = jobq__max(request_version, mark.control_version);
-    jobq__shared_mark_set(&scheduler->control_block->seen_mark, mark);
+    /* The worker that replaces this one must not restart again for the same requests. */
+    seen =
+        (jobq_restart_mark){.generation = current->generation,
+                            .control_version = jobq__max(request_version, start.control_version)};
+    jobq__shared_mark_set(&scheduler->control_block->seen_mark, seen);
     return 0;
 }
 
+/* Begins a graceful shutdown if an operator has asked this worker or its host to stop. */
 static void apply_stop_request(jobq__scheduler *scheduler)
 {
-    if (scheduler->control->requests.must_stop && !scheduler->control->single_job &&
-        jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_COMMAND,
+    if (!scheduler->control->requests.must_stop || scheduler->control->single_job)
+        return;
+    if (jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_COMMAND,
                                  /* number */ 0))
         jobq__wake_master(&scheduler->worker->shared);
 }
@@ -420,8 +473,8 @@ int jobq__control_read(jobq__scheduler *scheduler)
     control->change_reported = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        control->until_ms[i] =
-            jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);
+        control->until_ms[i] = jobq__pause_until(params.pauses, scheduler->queues[i],
+                                                 /* ignore_global */ scheduler->settings->force);
     control->requests = jobq__worker_requests_of(params.pauses, scheduler->id.p);
     apply_stop_request(scheduler);
     apply_pauses(scheduler);
@@ -440,9 +493,7 @@ void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
     jobq_control params;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    if (!scheduler->registered || jobq__outage_is_backing_off(scheduler) ||
-        (control->seen_version == control->cancels_version &&
-         scheduler->now_ms - control->seen_ms < HANDLER_POLL_MS))
+    if (!scheduler->registered || jobq__outage_is_backing_off(scheduler))
         return;
     if (scheduler->now_ms - control->seen_ms >= HANDLER_POLL_MS) {
         control->seen_ms = scheduler->now_ms;

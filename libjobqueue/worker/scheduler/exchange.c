@@ -4,16 +4,21 @@
  * the outcomes of ended jobs ("settles" them) and fetches new jobs. scheduler.c calls
  * jobq__exchange_run, and settle_and_fetch takes these steps:
  *
- * 1. Build a settlement for each ended job. Add the "interim" settlements, which update a job
- *    without ending it (progress.h), and the starts that must be recorded in advance
- *    (write_ahead.h).
+ * 1. Build a settlement for each ended job.
  * 2. Choose the queues and the number of jobs to fetch. A fetch reads either the ordinary queues or
  *    the hook queues, whose jobs run the `failed` callbacks of dead jobs.
  * 3. Call the store.
  * 4. Report and free the settled jobs, and pass the fetched ones to accept.c.
  *
- * A "rescued" job was requeued because its worker died. Setting reconcile->needed makes the worker
- * compare its jobs with those that the store has reserved for it (reconcile.h).
+ * Other modules add to the request and read their part of the reply, to save calls of their own:
+ *
+ *   progress      "interim" settlements, which update a job without ending it
+ *   write_ahead   writes that must precede a job's start, such as releasing its unique key
+ *   weights       the order of the queues, if they share the worker in fixed proportions
+ *   coordination  asks whether a queue's limits, schedules or batches need processing
+ *
+ * After some errors, the worker cannot know which jobs the store has reserved for it. It then sets
+ * reconcile->needed, which makes it compare its jobs with the store's list (reconcile.h).
  */
 #include "worker/scheduler/exchange.h"
 
@@ -38,8 +43,13 @@
 
 enum { SETTLE_BYTES = 4 << 20 /* result bytes per exchange; one job may exceed it */ };
 
-/* These errors guarantee that no settlement was applied. After other errors, the worker must
- * compare its jobs with the store's reservations (reconcile.h). */
+/* The scheduler chooses between the hook queues and the ordinary ones before each exchange. */
+static bool uses_hook_queues(const jobq__scheduler *scheduler)
+{
+    return scheduler->input.hooks.is_fetching;
+}
+
+/* These errors guarantee that no settlement was applied. */
 static bool is_definite_failure(int rc)
 {
     return rc == JOBQ_EBUSY || rc == JOBQ_ETIMEOUT || rc == JOBQ_ECONNECT || rc == JOBQ_ECONF ||
@@ -104,14 +114,14 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     size_t n = 0;
 
     jobq__members_check(scheduler, fetch); /* finds the jobs of stopped chains and batches */
-    fetch->jobs++;                         /* keeps the batch alive during the loop */
+    fetch->jobs++;                         /* a reference count: keeps the batch alive */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
         scheduler->reconcile->needed |= !inflight;
-        /* This job was rescued from a dead worker, and more may be waiting. A fetch takes only
-         * `want_rescued` of them and fills up with newer jobs, which would overtake the rest. Reset
-         * the prefetch allowance to keep the next fetches small. */
+        /* A "rescued" job was recovered from a dead worker, which may have left more. If it left
+         * 20, and a fetch of 50 jobs may include only one rescued job, 49 newer jobs overtake the
+         * other 19. Resetting the prefetch count keeps the next fetches small. */
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
@@ -120,15 +130,16 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     return n;
 }
 
-/* In a worker with very many queues, selects those that are worth asking about (active.h), unless
- * the exchange will neither fetch nor poll their status. The queues of ended jobs are included,
- * because settling a job can create work there. Returns 0 or an error code. */
+/* A worker with very many queues ignores the idle ones (active.h). This selects the queues for the
+ * next exchange. The queues of ended jobs are included, because settling a job can create work
+ * there. Returns 0 or an error code. */
 static int select_queues(jobq__scheduler *scheduler, int64_t want)
 {
     const int64_t status_at_ms = scheduler->input.deadlines.status_at_ms;
+    const bool polls_status = status_at_ms != 0 && scheduler->now_ms >= status_at_ms;
 
-    if (want <= 0 && (status_at_ms == 0 || scheduler->now_ms < status_at_ms))
-        return 0;
+    if (want <= 0 && !polls_status)
+        return 0; /* an exchange that only settles jobs needs no queues */
     for (const jobq__inflight *job = scheduler->jobs->ended.first; job; job = job->next) {
         const size_t i =
             jobq__active_find(scheduler, jobq__slice(job->delivery->queue, job->delivery->queue_n));
@@ -138,46 +149,71 @@ static int select_queues(jobq__scheduler *scheduler, int64_t want)
     }
     jobq__coordination_keep_active(scheduler);
     return jobq__active_select(scheduler,
-                               /* is_fetch */ want > 0 && !scheduler->input.hooks.is_fetching);
+                               /* is_fetch */ want > 0 && !uses_hook_queues(scheduler));
 }
 
-/* Fills *exchange with the settlements, and with a request for up to `want` jobs, of which
- * `want_rescued` may be rescued ones. input.hooks.is_fetching selects the hook queues instead of
- * the ordinary ones. */
-static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
-                          int64_t want_rescued)
+static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want)
 {
-    size_t max = scheduler->jobs->unused.count;
+    const bool settles_all = build_settlements(scheduler, &exchange->settle_count);
+    const bool fetches_hooks = want > 0 && uses_hook_queues(scheduler);
 
-    *exchange = (jobq_exchange){.worker = scheduler->id,
-                                .lease_ms = scheduler->settings->lease_ms,
-                                .settle = scheduler->settlements->items,
-                                .skip_locked = true};
-    /* Starts are recorded only if all due settlements fit into this call. They are not recorded in
-     * a fetch from the hook queues, because the fetched jobs would run first. */
-    if (build_settlements(scheduler, &exchange->settle_count) &&
-        !(want > 0 && scheduler->input.hooks.is_fetching))
+    /* A job's start is recorded as late as possible, because a crash of the worker then counts
+     * against the job. It is too early if the previous job's outcome is not in this call, or if
+     * this call fetches hook jobs, which would run first. */
+    if (settles_all && !fetches_hooks)
         jobq__write_ahead_attach(scheduler, exchange);
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
-    if (want <= 0 || (!scheduler->input.hooks.is_fetching && scheduler->control->served_count == 0))
-        return;
+}
 
-    if (scheduler->input.hooks.is_fetching) {
+/* Requests up to `want` jobs, of which `want_rescued` may be rescued ones. */
+static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_t want,
+                      int64_t want_rescued)
+{
+    if (uses_hook_queues(scheduler)) {
         exchange->queues = scheduler->active->hook_queues;
         exchange->queue_count = scheduler->active->hook_count;
     } else {
         exchange->queues = scheduler->active->queues;
         exchange->queue_count = scheduler->active->queue_count;
     }
-    exchange->want = (size_t)want < max ? (size_t)want : max;
+    exchange->want = want;
     exchange->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
-    /* Asking whether the fetch skipped locked jobs may cost a query. It is needed only if an empty
-     * result could make the worker exit, or stop looking for a `failed` callback. */
-    exchange->want_skipped_locked =
-        scheduler->input.limits.stop_when_empty ||
-        scheduler->input.limits.stop_when_empty_for_ms > 0 ||
-        (scheduler->input.hooks.is_fetching && scheduler->input.hooks.pending);
+    /* A fetch skips jobs that another transaction has locked, so an empty result does not prove
+     * that the queues are empty. Finding out may cost a query. It is needed only if an empty result
+     * could make the worker exit, or stop looking for a `failed` callback. */
+    exchange->want_skipped_locked = scheduler->input.limits.stop_when_empty ||
+                                    scheduler->input.limits.stop_when_empty_for_ms > 0 ||
+                                    (uses_hook_queues(scheduler) && scheduler->input.hooks.pending);
+}
+
+static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
+                          int64_t want_rescued)
+{
+    const size_t room = scheduler->jobs->unused.count;
+
+    *exchange = (jobq_exchange){.worker = scheduler->id,
+                                .lease_ms = scheduler->settings->lease_ms,
+                                .settle = scheduler->settlements->items,
+                                .skip_locked = true};
+    add_writes(scheduler, exchange, want);
+    /* served_count is the number of ordinary queues that are not paused. */
+    if (want > 0 && (uses_hook_queues(scheduler) || scheduler->control->served_count > 0))
+        add_fetch(scheduler, exchange, (size_t)want < room ? (size_t)want : room, want_rescued);
+}
+
+/* Keeps outdated, paused and limited jobs from starting. Returns 0 or an error code. */
+static int check_fetched_jobs(jobq__scheduler *scheduler, jobq_exchange *exchange)
+{
+    /* An application may have committed a push that replaces a fetched unique job, but has not
+     * taken effect yet. In that case, this applies the push and fetches again. */
+    int rc = jobq__deferred_refetch(scheduler->store, exchange);
+
+    if (rc >= 0) /* mark the jobs to which a pause or limit applies */
+        rc = jobq__match_rules(scheduler->store, exchange);
+    if (rc < 0) /* the caller drops the fetched jobs, but they are still reserved */
+        scheduler->reconcile->needed = true;
+    return rc;
 }
 
 static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
@@ -190,16 +226,18 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
     if (rc != 0)
         return rc;
     jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
+    return check_fetched_jobs(scheduler, exchange);
+}
 
-    /* The first call fetches again if a push from an application's transaction may replace a
-     * fetched job. The second marks the jobs that a pause or limit keeps from starting. The jobs
-     * are reserved now, so a failure below leaves reservations that nothing tracks. */
-    rc = jobq__deferred_refetch(scheduler->store, exchange);
-    if (rc >= 0)
-        rc = jobq__match_rules(scheduler->store, exchange);
-    if (rc < 0)
-        scheduler->reconcile->needed = true;
-    return rc;
+/* Marks the ended jobs whose settlement the store may have applied without confirming it. */
+static void mark_maybe_settled(jobq__scheduler *scheduler, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const jobq_settlement *settlement = &scheduler->settlements->items[i];
+
+        if (settlement->result == JOBQ__UNCONFIRMED && !jobq__settlement_is_interim(settlement))
+            scheduler->settlements->jobs[i]->maybe_settled = true;
+    }
 }
 
 /* Starts the outage backoff, completes the settlements that the store did confirm, and marks those
@@ -207,28 +245,31 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
 static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
                           jobq__fetch_batch *fetch, int rc)
 {
+    const bool is_outcome_unknown = !is_definite_failure(rc);
+    const bool fetch_timed_out = exchange->want > 0 && rc == JOBQ_ETIMEOUT;
+
     jobq__jobs_release_batch(scheduler, fetch);
     jobq__outage_record_failure(scheduler, rc);
-    /* A fetch that timed out may still have reserved jobs. */
-    if (!is_definite_failure(rc) || (exchange->want > 0 && rc == JOBQ_ETIMEOUT))
+    /* The store may have reserved jobs, or may still do so. The worker therefore reconciles now,
+     * and again when it is idle. */
+    if (is_outcome_unknown || fetch_timed_out)
         scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
-    for (size_t i = 0; !is_definite_failure(rc) && i < exchange->settle_count; i++)
-        if (scheduler->settlements->items[i].result == JOBQ__UNCONFIRMED &&
-            !jobq__settlement_is_interim(&scheduler->settlements->items[i]))
-            scheduler->settlements->jobs[i]->maybe_settled = true;
+    if (is_outcome_unknown)
+        mark_maybe_settled(scheduler, exchange->settle_count);
     complete_settlements(scheduler, exchange->settle_count);
     jobq__write_ahead_complete(scheduler, exchange);
     return rc;
 }
 
-/* Whether the fetch reported overdue maintenance that this worker had not scheduled for now. That
- * happens when a delayed job comes due unnoticed, for example while every child is busy. */
+/* Whether the reply shows that delayed jobs are overdue, and this worker had not planned to make
+ * them ready now (a part of "maintenance"). For example, a job came due while every child process
+ * was busy, so that no fetch reported it. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const bool expected = scheduler->input.deadlines.maintain_at_ms > 0 &&
                           scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
 
-    return !scheduler->input.hooks.is_fetching && !expected &&
+    return !uses_hook_queues(scheduler) && !expected &&
            scheduler->now_ms >= scheduler->maintenance->not_before_ms &&
            jobq__exchange_is_overdue(exchange);
 }
@@ -247,16 +288,54 @@ static void promote_before_starting(jobq__scheduler *scheduler)
 static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                             size_t fetched, bool more_queues)
 {
-    /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
+    /* If the worker was woken but found no job, a hook job may have been the cause. The hook queues
+     * are also polled after an empty fetch if they have never been polled. */
     scheduler->input.hooks.poll |=
         fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
-    jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange->exhausted,
+    jobq__scheduler_record_fetch(scheduler, /* empty */ fetched == 0 || exchange->exhausted,
                                  exchange->skipped_locked);
     jobq__active_record_fetch(scheduler, fetched);
     if (more_queues)
         jobq__scheduler_request_fetch(scheduler);
-    jobq__peers_delay_empty_exit(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
+    /* With stop_when_empty, stay a little longer if other workers may return jobs. */
+    jobq__peers_delay_empty_exit(scheduler, fetched, /* idle */ jobq__jobs_count(scheduler) == 0);
     jobq__reconcile_request_if_idle(scheduler);
+}
+
+/* Completes the settled jobs, accepts the fetched ones, and decides what to do next. */
+static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
+                           jobq__fetch_batch *fetch, bool includes_postponed)
+{
+    size_t fetched;
+    bool requeued, more_queues;
+
+    jobq__outage_record_success(scheduler, exchange->now_ms);
+    jobq__control_record_version(scheduler, exchange->control_version);
+    requeued = complete_settlements(scheduler, exchange->settle_count);
+    jobq__settlement_schedule_resend(scheduler, includes_postponed);
+    jobq__weights_record_exchange(scheduler, exchange);
+    more_queues = jobq__coordination_record_exchange(scheduler, exchange);
+    fetched = accept_all(scheduler, fetch);
+    jobq__write_ahead_complete(scheduler, exchange);
+
+    /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
+    if (exchange->settle_count > 0)
+        scheduler->input.fetch.store_empty = false;
+    if (exchange->want > 0 && uses_hook_queues(scheduler)) {
+        jobq__hooks_record_poll(scheduler, exchange, fetched);
+        jobq__hooks_load_dead_jobs(scheduler);
+    } else if (exchange->want > 0) {
+        plan_next_fetch(scheduler, exchange, fetched, more_queues);
+    }
+    if (requeued) { /* requeued jobs are ready again */
+        scheduler->input.fetch.store_empty = false;
+        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
+    }
+
+    if (fetched > 0 && reveals_overdue_jobs(scheduler, exchange))
+        promote_before_starting(scheduler);
+    else
+        jobq__maintenance_reschedule(scheduler, exchange);
 }
 
 static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
@@ -265,8 +344,6 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
     /* Settlements that met a database lock are postponed until resend_at_ms. */
     const bool includes_postponed = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
     jobq_exchange exchange;
-    size_t fetched;
-    bool requeued, more_queues;
     int rc;
 
     if (!fetch)
@@ -282,33 +359,7 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
     if (rc < 0)
         return handle_failure(scheduler, &exchange, fetch, rc);
 
-    jobq__outage_record_success(scheduler, exchange.now_ms);
-    jobq__control_record_version(scheduler, exchange.control_version);
-    requeued = complete_settlements(scheduler, exchange.settle_count);
-    jobq__settlement_schedule_resend(scheduler, includes_postponed);
-    jobq__weights_record_exchange(scheduler, &exchange);
-    more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
-    fetched = accept_all(scheduler, fetch);
-    jobq__write_ahead_complete(scheduler, &exchange);
-
-    /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
-    if (exchange.settle_count > 0)
-        scheduler->input.fetch.store_empty = false;
-    if (exchange.want > 0 && scheduler->input.hooks.is_fetching) {
-        jobq__hooks_record_poll(scheduler, &exchange, fetched);
-        jobq__hooks_load_dead_jobs(scheduler);
-    } else if (exchange.want > 0) {
-        plan_next_fetch(scheduler, &exchange, fetched, more_queues);
-    }
-    if (requeued) { /* requeued jobs are ready again */
-        scheduler->input.fetch.store_empty = false;
-        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
-    }
-
-    if (fetched > 0 && reveals_overdue_jobs(scheduler, &exchange))
-        promote_before_starting(scheduler);
-    else
-        jobq__maintenance_reschedule(scheduler, &exchange);
+    handle_success(scheduler, &exchange, fetch, includes_postponed);
     return 0;
 }
 
@@ -333,12 +384,14 @@ bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *infl
         scheduler->write_ahead->pending = 1;
         jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
         jobq__write_ahead_clear_requests(scheduler);
-        if (inflight->phase != JOBQ__INFLIGHT_PREFETCHED ||
-            jobq__write_ahead_missing(inflight) == missing)
-            return false;
+        if (inflight->phase != JOBQ__INFLIGHT_PREFETCHED)
+            return false; /* the job was ended */
+        if (jobq__write_ahead_missing(inflight) == missing)
+            return false; /* the write failed */
     }
-    /* The coordinator, which applies rate limits, must process the reported start. Run it now,
-     * because no other worker is woken for that, and the handler is about to block this one. */
+    /* A rate limit counts the start only when a worker processes the report. This worker does so
+     * now, because no other worker is woken for it, and the handler is about to block this
+     * process. */
     if (reports_start)
         jobq__coordination_run(scheduler);
     return inflight->phase == JOBQ__INFLIGHT_PREFETCHED;

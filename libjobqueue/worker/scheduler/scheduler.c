@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler tracks a worker's reserved jobs and makes its store calls. This file creates its
- * modules, gathers the input for policy.c and executes the actions that the policy selects. The
- * main action is the exchange, which settles (acknowledges) ended jobs and fetches new ones.
+ * The scheduler tracks a worker's reserved jobs and makes its store calls. It runs in the process
+ * that fetches jobs, whose loop has these steps:
  *
- * Terms:
- * - The dispatcher is the process that runs the scheduler in a worker with child processes.
- * - The control block is the memory that all processes of the worker share. scheduler->control is
- *   unrelated: it tracks the pause, restart and cancel requests in the store.
- * - The coordinator applies rate and concurrency limits, fires schedules and advances batches. Any
- *   worker may run it, and one run is a "round".
- * - `want_rescued` is how many jobs of dead workers a fetch may include.
+ * 1. jobq__scheduler_update_input describes the current state in scheduler->input.
+ * 2. policy.c, a pure function, selects actions from that input.
+ * 3. jobq__scheduler_execute performs them. The main action is the "exchange", one store call that
+ *    settles (acknowledges) ended jobs and fetches new ones.
+ * 4. jobq__scheduler_wait_store sleeps if there is nothing to do.
+ *
+ * Another action is a "round" of the coordinator, which applies rate and concurrency limits, fires
+ * schedules and advances batches. "Hooks" are internal jobs that run `failed` callbacks.
+ *
+ * scheduler->control_block is the memory that all processes of the worker share. scheduler->control
+ * is unrelated: it tracks the pause, restart and cancel requests in the store.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -114,19 +117,19 @@ static void set_limits(jobq__scheduler *scheduler)
     input->limits.started_ms = scheduler->worker->started_mono_ms;
 }
 
-static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n)
+static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t max_jobs)
 {
     const jobq_worker *worker = scheduler->worker;
     int rc;
 
     scheduler->queues = jobq__zalloc((worker->queue_count + 1) * sizeof(*scheduler->queues));
-    scheduler->write_ahead->running = jobq__zalloc(n * sizeof(jobq_lease_token));
+    scheduler->write_ahead->running = jobq__zalloc(max_jobs * sizeof(jobq_lease_token));
     if (!scheduler->queues || !scheduler->write_ahead->running)
         return jobq__error_nomem();
     for (size_t i = 0; i < worker->queue_count; i++)
         scheduler->queues[i] = jobq__slice_text(worker->queues[i]);
     scheduler->outage->exit_code = 1;
-    /* An earlier dispatcher may have connected. */
+    /* This process may replace a crashed one that had already connected. */
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
 
     jobq__heartbeat_init(scheduler);
@@ -141,12 +144,13 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     if (rc >= 0)
         rc = jobq__long_wait_init(scheduler);
     if (rc >= 0)
-        rc = jobq__settlements_init(scheduler, n);
+        rc = jobq__settlements_init(scheduler, max_jobs);
     if (rc < 0)
         return rc;
-    return jobq__jobs_init(scheduler, deliveries, n);
+    return jobq__jobs_init(scheduler, deliveries, max_jobs);
 }
 
+/* The scheduler can hold `n` jobs. `deliveries` has room for the state of each. */
 int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t n,
                         jobq__scheduler **scheduler_out)
 {
@@ -218,8 +222,8 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 
 /* ---- policy input ---------------------------------------------------------------------------- */
 
-/* Whether the worker has no jobs and none is ready. Paused queues, and queues vetoed by a `looping`
- * listener, count as empty. */
+/* Whether the worker has no jobs and can fetch none. The queues also count as empty while they are
+ * paused, or while a listener of the application's `looping` event forbids (vetoes) new jobs. */
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready = input->fetch.vetoed || input->control.all_paused ||
@@ -240,27 +244,70 @@ static int64_t count_results(const jobq__scheduler *scheduler)
     return n;
 }
 
-void jobq__scheduler_update_input(jobq__scheduler *scheduler)
+static void recheck_empty_queues_if_due(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
 
-    input->now_ms = scheduler->now_ms;
-    /* Before an exit on empty queues, look once more for jobs that other workers have returned. */
+    /* A worker with stop_when_empty delays its exit if another worker may yet return jobs to the
+     * queues. When that delay ends, it fetches once more. */
     if (input->limits.confirm_empty_at_ms > 0 &&
         input->now_ms >= input->limits.confirm_empty_at_ms) {
         input->limits.confirm_empty_at_ms = 0;
         jobq__scheduler_request_fetch(scheduler);
     }
-    jobq__hooks_update_input(scheduler);
+}
+
+static void read_control_block(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *input = &scheduler->input;
 
     input->control.stop = atomic_load(&scheduler->control_block->stop);
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
-    /* A child is due for recycling, and the option recycle_scope extends that to all of them. */
+    /* A child process has reached a limit at which it is replaced ("recycled"), and the option
+     * recycle_scope says to replace the other processes with it. */
     if (atomic_load(&scheduler->control_block->limit_reached))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
                                            : JOBQ__STOP_RECYCLE;
+}
+
+static void count_unsettled_jobs(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *input = &scheduler->input;
+
+    input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
+    input->jobs.postponed = (int64_t)scheduler->jobs->postponed; /* by a database lock */
+    /* `results` is the number of outcomes that would be lost if the worker gave up. Counting them
+     * takes a loop, so it is done only while outcomes cannot be stored. */
+    input->jobs.results = input->outage.failures > 0 || input->jobs.postponed > 0
+                              ? count_results(scheduler)
+                              : input->jobs.unsettled;
+    input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
+}
+
+/* Records since when the queues have been empty, and since when a stopping worker has had no jobs
+ * in its child processes. A time is 0 while its condition does not hold. */
+static void update_idle_times(jobq__policy_input *input)
+{
+    if (!is_idle(input))
+        input->limits.empty_since_ms = 0;
+    else if (input->limits.empty_since_ms == 0)
+        input->limits.empty_since_ms = input->now_ms;
+    if (input->control.stop == JOBQ__SHUTDOWN_NONE || input->jobs.assigned > 0)
+        input->control.idle_since_ms = 0;
+    else if (input->control.idle_since_ms == 0)
+        input->control.idle_since_ms = input->now_ms;
+}
+
+void jobq__scheduler_update_input(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *input = &scheduler->input;
+
+    input->now_ms = scheduler->now_ms;
+    recheck_empty_queues_if_due(scheduler);
+    jobq__hooks_update_input(scheduler);
+    read_control_block(scheduler);
 
     input->jobs.run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned;
@@ -273,28 +320,33 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->pending;
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
-    input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->jobs.postponed = (int64_t)scheduler->jobs->postponed;
-    /* The exact number matters only while outcomes cannot be stored. */
-    input->jobs.results = input->outage.failures > 0 || input->jobs.postponed > 0
-                              ? count_results(scheduler)
-                              : input->jobs.unsettled;
-    input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
-
-    if (!is_idle(input))
-        input->limits.empty_since_ms = 0;
-    else if (input->limits.empty_since_ms == 0)
-        input->limits.empty_since_ms = input->now_ms;
-    if (input->control.stop == JOBQ__SHUTDOWN_NONE || input->jobs.assigned > 0)
-        input->control.idle_since_ms = 0;
-    else if (input->control.idle_since_ms == 0)
-        input->control.idle_since_ms = input->now_ms;
+    count_unsettled_jobs(scheduler);
+    update_idle_times(input);
 }
 
 /* ---- actions --------------------------------------------------------------------------------- */
 
-/* The wait covers the queues of hook jobs (`failed` callbacks) too. It also ends when the control
- * version changes, which happens with every pause, restart or cancel request. */
+/* Whether a wait on the store would end at once, for work that this worker cannot do yet:
+ *
+ * - With the queues "high,low", the last fetch omitted "low" because the next round will make jobs
+ *   of "high" ready. The store would report the jobs in "low".
+ * - A round is due, but this worker is delaying it. The store would report the due round. */
+static bool would_wait_spin(const jobq__scheduler *scheduler)
+{
+    return scheduler->coordination->omitted_queues ||
+           scheduler->now_ms < scheduler->coordination->poll_until_ms;
+}
+
+static void sleep_before_fetch(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
+{
+    const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
+
+    jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
+    jobq__scheduler_request_fetch(scheduler);
+}
+
+/* Waits until a job or hook is ready, wake_fd is readable, or the store's control version changes.
+ * That counter changes with every pause, restart or cancel request. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
     jobq_wait params = {.timeout_ms = timeout_ms,
@@ -304,21 +356,14 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
                                                : &scheduler->control->seen_version};
     int rc;
 
-    /* Sleep briefly instead if the store would at once report work that this worker cannot do yet,
-     * which would make the loop spin. That is so if the last fetch left out queues because an
-     * earlier queue awaits a round, or if this worker is delaying a round that is due. */
-    if (scheduler->coordination->omitted_queues ||
-        scheduler->now_ms < scheduler->coordination->poll_until_ms) {
-        const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
-
-        jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
-        jobq__scheduler_request_fetch(scheduler);
+    if (would_wait_spin(scheduler)) {
+        sleep_before_fetch(scheduler, timeout_ms, wake_fd);
         return;
     }
 
     params.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
-    jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
+    jobq__scheduler_extend_watchdog(scheduler, timeout_ms); /* or the wait would count as a hang */
     if (scheduler->active->is_watching) { /* the worker has very many queues (active.h) */
         rc = jobq__active_wait(scheduler, params);
     } else {
@@ -350,9 +395,9 @@ static void warn_about_eviction(jobq__scheduler *scheduler)
                              report.findings->advice);
 }
 
-/* Renews the lease. The first call registers the worker, and each later one also triggers a poll
- * for hook jobs (`failed` callbacks). */
-static void renew_lease(jobq__scheduler *scheduler)
+/* Sends the worker's heartbeat, the first of which registers the worker. The heartbeat also serves
+ * as the timer for polling the queues that are not fetched from regularly. */
+static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
 {
     const bool was_registered = scheduler->registered;
 
@@ -371,8 +416,9 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
 {
     scheduler->input.hooks.is_fetching = actions->hooks;
     jobq__exchange_run(scheduler, actions->want, want_rescued);
-    /* Some fetched jobs must wait for their limit. Return them before the coordinator runs, or it
-     * would let later jobs go first. */
+    /* The fetch may have returned a job that must wait for a limit. A second exchange gives that
+     * job back now. Otherwise the coordinator would not see it, and would let later jobs go
+     * first. */
     if (scheduler->coordination->has_jobs_to_block && !jobq__outage_is_backing_off(scheduler))
         jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
@@ -388,10 +434,11 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
     if (actions->renew)
-        renew_lease(scheduler);
+        send_heartbeat_and_request_polls(scheduler);
     if (!scheduler->registered)
         return;
-    jobq__declarations_store(scheduler);
+    jobq__declarations_store(scheduler); /* the schedules that the application declares */
+    /* After a call with an unknown outcome, ask the store which jobs this worker has. */
     if (scheduler->reconcile->needed && !jobq__outage_is_backing_off(scheduler))
         jobq__reconcile_run(scheduler);
     if (actions->control && !jobq__outage_is_backing_off(scheduler))
@@ -404,33 +451,44 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
-    jobq__backlogs_tick(scheduler);
+    jobq__backlogs_tick(scheduler); /* samples the sizes of the queues for the metrics */
 }
 
-/* Sets the worker's exit code, and begins a graceful shutdown if the actions have a stop_reason.
- * They have none if a worker that is already stopping gives up on storing its results. */
-static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
+static int choose_exit_code(const jobq__scheduler *scheduler, const jobq__actions *actions)
+{
+    return actions->stop_reason == JOBQ__STOP_STORE_FAILURES ? scheduler->outage->exit_code
+                                                             : actions->exit_code;
+}
+
+/* Tells all processes of the worker to finish their jobs and exit. */
+static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *actions, int exit_code)
 {
     uint32_t reason = actions->stop_reason;
-    int code = actions->exit_code;
 
-    if (reason == JOBQ__STOP_STORE_FAILURES)
-        code = scheduler->outage->exit_code;
-    if (reason == JOBQ__STOP_STORE_FAILURES && code == JOBQ__EXIT_BAD_CONFIGURATION)
+    /* The store calls may have failed because of a wrong password, for example. */
+    if (reason == JOBQ__STOP_STORE_FAILURES && exit_code == JOBQ__EXIT_BAD_CONFIGURATION)
         reason = JOBQ__STOP_BAD_CONFIGURATION;
-    if (code != 0)
-        jobq__control_block_set_exit_code(scheduler->control_block, code);
-    if (actions->stop_reason == JOBQ__STOP_EMPTY)
+    /* Paused queues count as empty although they may have jobs, so the stop message names them. */
+    if (reason == JOBQ__STOP_EMPTY)
         jobq__control_describe_pauses(scheduler, scheduler->control_block->stop_detail,
                                       sizeof(scheduler->control_block->stop_detail));
-    if (!actions->stop_reason)
-        return;
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                              actions->stop_number);
     if (scheduler->children)
         jobq__wake_master(&scheduler->worker->shared);
 }
 
+static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
+{
+    const int exit_code = choose_exit_code(scheduler, actions);
+
+    if (exit_code != 0)
+        jobq__control_block_set_exit_code(scheduler->control_block, exit_code);
+    if (actions->stop_reason) /* 0 if the worker is already stopping */
+        begin_shutdown(scheduler, actions, exit_code);
+}
+
+/* `want_rescued` is how many of the fetched jobs may have been recovered from dead workers. */
 void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
@@ -440,8 +498,8 @@ void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *ac
         jobq__jobs_requeue_prefetched(scheduler);
     call_store(scheduler, actions, want_rescued);
     if (jobq__scheduler_is_connected(scheduler))
-        jobq__long_wait_tick(scheduler);
-    if (actions->give_up) {
+        jobq__long_wait_tick(scheduler); /* reports queues whose jobs have waited too long */
+    if (actions->give_up) { /* the outcomes could not be stored before the lease expired */
         apply_stop(scheduler, actions);
         jobq__settlement_abandon_all(scheduler);
     }
