@@ -22,7 +22,8 @@
  *     EG(exception)     the pending exception. Throwing only sets it, and the C code continues.
  *     bailout           the longjmp with which PHP ends a script after a fatal error.
  *
- * A function that returns FAILURE has thrown an exception.
+ * A function that returns FAILURE has thrown an exception. One named *_make creates a PHP value in
+ * `out`.
  */
 #ifndef PHP_JOBQUEUE_H
 #define PHP_JOBQUEUE_H
@@ -74,9 +75,10 @@ jobq_connection_cache *connections; /* persistent connections; outlives the requ
 bool worker_running;                /* only one worker may run per process */
 bool dsn_is_from_command;           /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
-/* Objects only in an application's tests (QueueInternals::replaceAll()): the Queue that replaces
- * all others, the closure that runs its jobs, and the helper that imitates transactions. */
-zval test_queue, run_test_jobs, test_transactions;
+/* These three are set only in an application's tests, by QueueInternals::replaceAll(). */
+zval test_queue;          /* the Queue that replaces all others */
+zval run_test_jobs;       /* the closure that runs the jobs of test_queue */
+zval test_transactions;   /* the object that imitates database transactions for test_queue */
 zend_string *secret_keys; /* the argument of Secret::useKeys() */
 uint32_t files_reported;  /* included files already reported to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
@@ -113,23 +115,33 @@ void php_jobq_secret_keys_replace(zend_string *keys); /* NULL selects $JOBQUEUE_
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code);
-/* Initialize an UncommittedTransaction, or return its message. */
+/* Initializes an UncommittedTransaction, the exception for a transaction left open on
+ * `connection`. */
 void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
 zend_string *php_jobq_uncommitted_message(const zend_string *connection);
 
 typedef struct php_jobq_queue {
     jobq_queue *queue;
-    struct php_jobq_queue *next, **link; /* list of all Queue objects in the request */
-    jobq_message *message;               /* reused by every push */
-    zval listeners;                      /* event name -> list of callables, or undefined */
-    zval eraser, eraser_name, list_embedded, job_deleted; /* from setEraser(), or undefined */
-    /* Set in the result of using(), whose `queue` is a view: the original Queue, and the
-     * arguments of using(). */
-    zval parent, connection, in_transaction;
-    bool is_executing; /* the connection is running a statement of this view */
-    /* In the original Queue: a WeakReference to the last argument of using(), and its number. */
-    zval last_connection;
-    uint64_t last_connection_id;
+    struct php_jobq_queue *next;  /* in the list JQG(queues) */
+    struct php_jobq_queue **link; /* the pointer in that list that points to this object */
+    jobq_message *message;        /* reused by every push */
+    zval listeners;               /* event name -> list of callables, or undefined */
+
+    /* From QueueInternals::setEraser(), or undefined. When jobs are erased, for example all of one
+     * user's, these let a framework delete its own copies too. */
+    zval eraser;        /* closure: deletes the framework's matching failed jobs */
+    zval eraser_name;   /* the framework's name */
+    zval list_embedded; /* closure: returns the later jobs that a job's payload contains */
+    zval job_deleted;   /* closure: tells the framework that one of its jobs was erased */
+
+    /* Only in a view. */
+    zval parent;                     /* the Queue on which using() was called */
+    zval connection, in_transaction; /* the arguments of using() */
+    bool is_executing;               /* the connection is running a statement of this view */
+
+    /* Only in the parent of views, to recognize when using() gets the same connection again. */
+    zval last_connection;        /* a WeakReference */
+    uint64_t last_connection_id; /* incremented whenever the connection is a different one */
     zend_object std;
 } php_jobq_queue;
 
@@ -144,12 +156,13 @@ typedef struct {
     zval queue;                 /* the Queue object: outlives the worker */
     php_jobq_handler *handlers; /* same indexes as in the library */
     uint32_t handler_count;
-    zval resolver, middleware, listeners;
-    zval pools;           /* from php_jobq_pools_read, or undefined */
+    zval resolver; /* finds handlers and services by name, as a container does */
+    zval middleware, listeners;
+    zval pools;           /* the options of each pool of processes, or undefined */
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
     zval output_callable; /* the output callable of the current run */
-    bool output_muted;    /* that callable must no longer be called */
-    bool output_fatal;    /* it had a fatal error, so the process ends when the library returns */
+    bool output_muted;    /* output_callable must no longer be called */
+    bool output_fatal;    /* output_callable had a fatal error, so the process must end */
     int exit_status;      /* status that user code passed to exit() in inline mode */
     bool child;           /* this process is a child of the master */
     uint32_t started_listeners; /* how many listeners of child.started have succeeded */
@@ -163,23 +176,26 @@ typedef struct {
 enum { PHP_JOBQ_HANDLER, PHP_JOBQ_RESERVED, PHP_JOBQ_EVENT };
 
 typedef struct {
-    jobq_job *job; /* NULL once it has ended */
-    int kind;
+    jobq_job *job;       /* NULL once it has ended */
+    int kind;            /* one of the constants above */
     bool is_outcome_set; /* by release(), fail() or delete(), or because the handler has ended */
     bool lost;           /* RESERVED: the lease was lost */
     jobq_outcome outcome;
     int64_t delay_ms;
-    zval on_interrupt;        /* the callback of JobInternals::onInterrupt(), or undefined */
-    zval defers;              /* list of callables, or undefined */
+    zval on_interrupt;        /* a framework's callback for interrupts, or undefined */
+    zval defers;              /* the cleanups from Job::defer(), or undefined */
     zval queue;               /* RESERVED: the Queue object it came from */
     zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
-    zval step_guard;          /* the callback of JobInternals::guardSteps(), or undefined */
+    zval step_guard;          /* a framework's callback that may refuse a step, or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
-    unsigned boundaries;      /* calls on the stack at which a suspension stops unwinding it */
-    bool has_unwound;         /* a step has ended this run */
+    /* A step that suspends the job unwinds the PHP stack up to the nearest "boundary": the worker's
+     * call of the handler, or JobInternals::untilSuspended(). */
+    unsigned boundaries; /* how many are on the stack */
+    bool has_unwound;    /* a step has started to unwind the stack */
     zend_object std;
 } php_jobq_job;
 
+/* Returns the C struct in which a PHP object is embedded as `std`. */
 #define PHP_JOBQ_FROM(type, object) ((type *)((char *)(object)-offsetof(type, std)))
 #define php_jobq_queue_from(object) PHP_JOBQ_FROM(php_jobq_queue, object)
 #define php_jobq_worker_from(object) PHP_JOBQ_FROM(php_jobq_worker, object)
@@ -252,10 +268,11 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
-/* Returns the C struct of the Queue on which a method acts: the object, the parent of a view, or
- * the test's Queue. Throws and returns NULL if its constructor was not called. */
+/* Returns the C struct on which a method of the Queue `object` acts. This is normally the object's
+ * own. A view yields its parent, and during a test every Queue yields JQG(test_queue). Throws and
+ * returns NULL if the constructor was not called. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
-/* The same for the push methods, which use a view instead of its parent. */
+/* Like php_jobq_queue_get(), but does not replace a view by its parent. */
 php_jobq_queue *php_jobq_queue_get_for_push(zval *object);
 /* Tells a view whether its connection is in a transaction. Returns false after an exception. */
 bool php_jobq_view_sync_transaction(php_jobq_queue *view);
@@ -279,19 +296,22 @@ static inline bool php_jobq_is_view_in_test(zval *object)
     return Z_TYPE(JQG(test_transactions)) == IS_OBJECT &&
            !Z_ISUNDEF(php_jobq_queue_from(Z_OBJ_P(object))->parent);
 }
-/* Passes the running method's name and arguments, and the view's connection, to the test helper. */
+/* Forwards the running push method to JQG(test_transactions), because a test's store is in memory
+ * and cannot join the transaction of the view's connection. */
 void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
 void php_jobq_queues_disconnect(void);
 
 /* Creates a Job and takes ownership of `payload`. It owns `job` only if `kind` is RESERVED. */
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
-/* Updates the integer properties, some of which a step resets. */
+/* Copies the library's counters, such as `failures`, to the properties of the Job. They change
+ * during a run, because a completed step resets them. */
 void php_jobq_job_read_counters(php_jobq_job *job);
-/* Announces that the job will fail permanently with its last error. If undos are pending, it is
- * suspended so that they run first. */
+/* Tells the library that the job is about to fail permanently with its last error. If the job has
+ * steps to undo, it is suspended, so that the undos run before the failure is reported. */
 void php_jobq_give_up(jobq_job *job, jobq_outcome outcome);
-/* Throws JobUndone if the job's last undo has run, or UndoFailed if they cannot be completed. */
+/* Throws JobUndone if the job's last undo has run, or UndoFailed if its undos cannot be
+ * completed. */
 void php_jobq_throw_if_undos_ended(jobq_job *job);
 /* Decrements job->boundaries, and stops the unwinding if a step of this job has started it. */
 void php_jobq_job_leave_boundary(php_jobq_job *job);
@@ -332,6 +352,7 @@ static inline zend_result php_jobq_check(int64_t rc)
 /* `error_code`, unless NULL, becomes the errorCode of a QueueException. */
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
+/* Throws JobTimeout or JobStop for the JOBQ_INTERRUPT_* value `kind`. */
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
 void php_jobq_throw_lease_lost(void);
 /* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
@@ -353,8 +374,8 @@ const char *php_jobq_option_name(const zend_string *name);
 /* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
  * handles itself. Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
-/* The same for a method's parameters. `values` has an argument or NULL for each of the `names`,
- * which end with NULL. */
+/* Builds an option set from a method's arguments. values[i] is the value of the option names[i], or
+ * NULL if it was omitted. `names` ends with NULL. */
 jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
 zend_result php_jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out);
@@ -406,7 +427,8 @@ zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
 /* Sets a push option, including context and guard. */
 zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
-/* Fires job.pushed for the members that the flow has stored since the last call. */
+/* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
+ * last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
 
 /* ---- classes/queue_flows.c, flow_info.c ------------------------------------------------------ */
@@ -419,6 +441,9 @@ void php_jobq_messages_free(jobq_message **messages);
 
 /* ---- classes/as_job.c, as_job_flatten.c, as_job_build.c -------------------------------------- */
 
+/* A job class is a class with the attribute #[AsJob]. A push "flattens" its object to a payload of
+ * constructor arguments, from which the worker "builds" the object again. These are the indexes of
+ * the attribute's properties. */
 enum {
     PHP_JOBQ_AS_NAME,
     PHP_JOBQ_AS_QUEUE,
@@ -439,7 +464,7 @@ enum {
     PHP_JOBQ_AS_FIELD_COUNT
 };
 
-/* An AsJob object. The constants above are the indexes of its properties. */
+/* An instance of the attribute #[AsJob]. */
 typedef zend_object php_jobq_as_job;
 #define PHP_JOBQ_AS(attribute, field) OBJ_PROP_NUM(attribute, PHP_JOBQ_AS_##field)
 
@@ -465,10 +490,11 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
 
 /* ---- classes/sensitive.c --------------------------------------------------------------------- */
 
-/* These examine #[\SensitiveParameter] in the constructors of a class and of its ancestors. A
- * parameter is ordinary if one of them has it, and none marks it. */
+/* These look for #[\SensitiveParameter] in the constructors of a class and of its ancestors. A
+ * class is sensitive if any parameter has the attribute. */
 bool php_jobq_is_sensitive_class(const zend_class_entry *ce);
 bool php_jobq_is_sensitive_parameter(const zend_class_entry *ce, const zend_string *name);
+/* Returns whether the parameter exists and is not sensitive. */
 bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_string *name);
 /* Returns whether the value is or refers to an object of a sensitive class. Runs no user code. */
 bool php_jobq_contains_sensitive(zval *value);
@@ -489,7 +515,7 @@ typedef struct {
     zend_type type;
     zend_string *parameter;                 /* NULL for a result */
     zend_class_entry *scope, *called_scope; /* `self` and `static` */
-    zend_attribute *array_of;               /* or NULL */
+    zend_attribute *array_of;               /* #[ArrayOf], the type of the elements, or NULL */
 } php_jobq_declared;
 
 /* Which objects may be stored where no class is declared. */
@@ -499,17 +525,21 @@ typedef enum {
     PHP_JOBQ_LOSSLESS_OR_STDCLASS /* also stdClass, if the handler has maps decoded as objects */
 } php_jobq_object_policy;
 
-/* Convert a value to and from what is encoded. The caller frees `out`, also after a failure. */
+/* Replaces the objects in a value by their stored form (see php_jobq_class_kind). `location` is for
+ * errors. The caller frees `out`, also after a failure. */
 zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
                              const php_jobq_path *location, zval *out,
                              php_jobq_object_policy policy);
+/* The inverse: rebuilds the objects that the declared type asks for. The caller always frees
+ * `out`. */
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out);
 /* Returns the function's declared return type. It is unset if there is none or `function` is
  * NULL. */
 php_jobq_declared php_jobq_return_type(const zend_function *function,
                                        zend_class_entry *called_scope);
-/* The return type of a job class's own handler if it names a class. `ce` may be NULL. */
+/* Returns the return type of a job class's handler if the result must be converted, as for
+ * "handle(): Invoice". The type is unset for a plain type such as int, or if `ce` is NULL. */
 php_jobq_declared php_jobq_result_type(zend_class_entry *ce);
 /* Throws if the return type names a class whose objects can never be stored. */
 zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step);
@@ -527,7 +557,8 @@ zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
 /* Returns whether the type accepts the value as it is, so that no object has to be built: the
  * parameter has no type, or its type includes the value's built-in type (such as int or array). */
 bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value);
-/* Returns the class in the type through which the object can be rebuilt, or NULL. */
+/* A type can name several classes, as in "Invoice|Order". Returns the one as which the worker can
+ * rebuild `object`, or NULL. */
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object);
 /* Returns the class in the type that fits a decoded value best, or NULL if no object is to be
@@ -557,6 +588,7 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result);
 /* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of
  * a job class, if `job_class` is one, is converted by its return type. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result);
+/* Returns whether the string is an integer in decimal digits, without leading zeros. */
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
@@ -568,7 +600,7 @@ int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out
 void php_jobq_time_from_ms(zval *out, int64_t ms);
 /* Returns the only property of a BigInt, Bytes or Secret: a string, unless it is uninitialized. */
 #define php_jobq_wrapped_string(object) OBJ_PROP_NUM(object, 0)
-/* Creates such an object and takes ownership of `string`. */
+/* Creates a BigInt, Bytes or Secret, and takes ownership of `string`. */
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);
 bool php_jobq_is_ciphertext(const zval *value); /* whether it is the stored form of a Secret */
 
@@ -583,6 +615,7 @@ enum {
 };
 enum { PDO_ERROR_INFO_CODE = 1, PDO_ERROR_INFO_MESSAGE = 2 }; /* positions in PDO::errorInfo() */
 
+/* Creates the array [SQL text, parameters], for the application's own connection to execute. */
 void php_jobq_statement_make(zval *out, const jobq_statement *statement);
 void php_jobq_param_make(zval *out, const jobq_param *param);
 /* Converts the `placeholders` argument to JOBQ_PLACEHOLDER_*. */
@@ -596,6 +629,7 @@ void php_jobq_document_read(zval *out, jobq_document *document);
 
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */
 typedef int64_t (*php_jobq_counter)(const void *source, size_t i, const char **name);
+/* Creates an array of all counters of `source`, by name. */
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source);
 
 /* ---- worker/callback.c: protected calls ------------------------------------------------------ */
@@ -617,6 +651,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void 
 /* The same, but calls php_jobq_exit_after_fatal() instead of returning FATAL. */
 php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
                                           void *argument);
+/* Creates the callable [$object, 'method']. */
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
 /* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
@@ -632,6 +667,7 @@ void php_jobq_catch_and_log(const char *source);
 void php_jobq_log(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 /* Flushes the output and exits without running PHP's shutdown sequence. */
 ZEND_COLD void php_jobq_exit_process(int status);
+/* Flushes and closes all output buffers. */
 void php_jobq_end_output(void);
 
 /* ---- worker/events.c ------------------------------------------------------------------------- */
@@ -645,13 +681,17 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name)
                : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * Exceptions are logged, except for three events, for which they end the calls and THREW is
- * returned. For job.processing, the exception stays pending. For looping and child.started, it is
- * cleared and the process backs off. `job`, `queue` and `data` may be NULL. Releases `data`, and
- * does not return FATAL. */
+ * `job`, `queue` and `data` may be NULL. Releases `data`, and never returns FATAL. If a listener
+ * throws, the effect depends on the event:
+ *
+ *     job.processing          returns THREW with the exception pending
+ *     looping, child.started  calls php_jobq_back_off(), clears the exception and returns THREW
+ *     any other               logs the exception and calls the next listener */
 php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
                                    const char *queue, size_t queue_n, zval *data);
-/* Makes this process take no jobs for a while. Returns true for the first failure of an outage. */
+/* Makes this process take no jobs for a while, because something that all jobs need has failed with
+ * `exception`. Returns true only for the first failure of an outage, so that it is reported
+ * once. */
 bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception);
 /* Calls the listeners of job.pushed, and logs their exceptions. Releases `data`. */
 void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *data);
@@ -665,12 +705,12 @@ struct php_jobq_attempt {
     zval payload;
     zval given_handler; /* as registered or from the resolver: callable, object, or class name */
     zval handler;       /* the callable built from `given_handler` */
-    zend_class_entry *job_class; /* build the handler's object from the payload */
+    zend_class_entry *job_class; /* the #[AsJob] class to build from the payload, or NULL */
     int decode_rc;               /* return code of php_jobq_decode() */
     bool has_handler;            /* a handler was found and may run now */
     bool payload_mismatch;       /* the payload does not fit the job class's constructor */
     bool settled;
-    int interrupt;       /* the JOBQ_INTERRUPT_* that the attempt received */
+    int interrupt;       /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
     bool exited;         /* user code called exit() */
     bool is_outcome_set; /* release(), fail() or delete() set the outcome */
     jobq_outcome outcome;
@@ -681,8 +721,9 @@ struct php_jobq_attempt {
     php_jobq_attempt *outer; /* the previous value of JQG(attempt) */
 };
 
-/* Sets `out` to the resolver's entry, or to null. A `required` one is requested without has(), so
- * that a container can autowire it or explain why it is missing. */
+/* Sets `out` to the service `id` from the worker's resolver, or to null. With `required`, a
+ * container's has() is not asked first, so that get() can autowire the service or explain why it is
+ * missing. */
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out);
 /* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
@@ -713,8 +754,9 @@ bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
  * suspension overrides every other outcome. */
 void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
-/* begin initializes an attempt. finish frees its values and settles the job. */
+/* Initializes an attempt. */
 void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
+/* Frees the attempt's values and settles the job. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
@@ -739,8 +781,9 @@ void php_jobq_set_job_payload_error(jobq_job *job); /* from the library's last e
 
 /* Returns the first #[AsJob] class among the parameters of the function (may be NULL), or NULL. */
 zend_class_entry *php_jobq_job_class_parameter(const zend_function *function);
-/* Calls a handler or failure hook with its two `standard` arguments, the services that it declares,
- * and a job object built from `payload` if it declares one. `result` may be NULL. */
+/* Calls a handler or failure hook. `standard` has the two arguments that each one is offered, such
+ * as the Job and its payload. Other parameters get a service from the resolver or, if their type is
+ * a job class, an object built from `payload`. `result` may be NULL. */
 zend_result php_jobq_call_with_services(php_jobq_attempt *attempt, zval *callable, zval *standard,
                                         zval *payload, zval *result);
 
@@ -754,19 +797,22 @@ bool php_jobq_connections_ping(php_jobq_worker *worker);
 /* Sets worker->runs_jobs, and notes the transactions that are open already, such as a test's. They
  * are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);
-/* Returns the name of a connection on which user code has explicitly begun a transaction since
- * then, or NULL. May throw. */
+/* Returns the name of a connection with an open transaction that user code has explicitly begun
+ * during the run, or NULL. May throw. */
 const char *php_jobq_transactions_find_open(const php_jobq_worker *worker);
-/* Rolls back the transactions that user code has left open. If that fails, this process runs no
- * more jobs. Returns the name of a connection whose transaction was explicit or could not be rolled
- * back, or NULL. With `after_job`, the process is also replaced if autocommit was turned off. */
+/* Rolls back the transactions that user code has left open. Returns the name of a connection to
+ * report, because its transaction was begun explicitly or could not be rolled back, or else NULL.
+ *
+ * This process runs no more jobs if a rollback fails, or if a job has turned autocommit off.
+ * `after_job` is false after a listener, which is allowed to turn it off. */
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job);
 /* Logs and releases the result of the function above. The line starts with `source` and `id`. */
 void php_jobq_transactions_log_rollback(zend_string *name, const char *source, const char *id);
 
 /* ---- worker/signals.c ------------------------------------------------------------------------ */
 
-/* The state of pcntl. Set `worker` and zero the rest before saving. */
+/* The signal handlers of PHP's pcntl extension, saved so that they can be restored after user code
+ * has changed them. Set `worker` and zero the rest before saving. */
 typedef struct {
     jobq_worker *worker;
     zend_function *async_signals, *get_handler, *set_handler;
@@ -777,8 +823,8 @@ typedef struct {
 void php_jobq_signals_save(void *signals);
 void php_jobq_signals_restore(void *signals);
 void php_jobq_signals_free(php_jobq_signals *saved);
-/* PHP catches SIGHUP even under nohup, and discards it itself. This makes the kernel ignore it, so
- * that the library and the processes that it starts see that it is ignored. */
+/* Under nohup, PHP installs a handler that discards SIGHUP. This restores SIG_IGN, so that the
+ * library and its child processes can tell that SIGHUP is to be ignored. */
 void php_jobq_signals_keep_nohup(void);
 
 /* ---- worker/trace.c -------------------------------------------------------------------------- */
@@ -797,6 +843,7 @@ zend_result php_jobq_output_read(HashTable *options, zval *out);
 /* Install the output before a run, and remove it afterwards. */
 zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output);
 void php_jobq_output_release(php_jobq_worker *worker);
+/* Enables PHP's output again, which PHP disables after a broken pipe or a full disk. */
 void php_jobq_output_reopen(void);
 
 /* ---- worker/run.c ---------------------------------------------------------------------------- */
@@ -805,7 +852,7 @@ void php_jobq_output_reopen(void);
  * child. If `output` is undefined, the constructor's output is used. */
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output);
-/* The same, but ignores the worker's pools. */
+/* Like php_jobq_run(), but ignores worker->pools. */
 int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size_t count,
                         const jobq_conf *overrides, zval *output);
 /* Throws and returns false if no worker may start here. */
@@ -816,6 +863,7 @@ zend_result php_jobq_pools_read(HashTable *pools, zval *checked);
 int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
+/* Gives the library the callbacks that PHP needs for forks, interrupts and stack traces. */
 zend_result php_jobq_install_hooks(jobq_worker *worker);
 /* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
 ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker);
@@ -824,7 +872,8 @@ ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker);
 
 /* While PHP starts: turns OPcache on in a worker, unless the user has set opcache.enable_cli. */
 void php_jobq_opcache_enable(void);
-/* Before a job: lets OPcache store the files that were written at least two seconds ago. */
+/* Before a job: lets OPcache store files that were written after the worker started, such as
+ * compiled templates, once they are two seconds old. */
 void php_jobq_opcache_allow_new_files(void);
 
 /* ---- worker/reload.c ------------------------------------------------------------------------- */
@@ -840,12 +889,13 @@ void php_jobq_reload_report_exception(void);
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size);
 /* In a forked child: prevents inherited shutdown functions and destructors from running. */
 void php_jobq_process_disown_inherited(void);
-/* Before a child exits: runs its shutdown functions and destructors. */
+/* Before a child exits: runs its shutdown functions and destructors. `interrupted` means that a job
+ * was cut short in this process, for example by its timeout. */
 void php_jobq_process_shut_down(bool interrupted);
 /* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,
  * because frameworks report fatal errors there, and then the child's own. */
 void php_jobq_process_shut_down_after_fatal(void);
-/* restore returns to the working directory that save has noted, if the job has left it. */
+/* Save the working directory, and return to it after a job that has called chdir(). */
 void php_jobq_process_save_cwd(void);
 void php_jobq_process_restore_cwd(const jobq_job *job);
 /* Gives the constants STDOUT and STDERR a new stream if a job has closed theirs. */

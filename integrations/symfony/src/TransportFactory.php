@@ -22,7 +22,8 @@ use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
  * `doctrine://` and the name of a Doctrine connection.
  *
  * The store is the database or Redis server that holds the jobs. The result is normally a Transport. A failure
- * transport becomes a FailureView, and in development a FileTransport stands in if the PHP extension is not loaded.
+ * transport becomes a FailureView, which lists the failed jobs in the store. In development there is a $fallback: if
+ * the PHP extension is not loaded, a FileTransport saves the messages as files.
  *
  * @implements TransportFactoryInterface<Transport|FailureView|FileTransport>
  *
@@ -38,7 +39,7 @@ final class TransportFactory implements TransportFactoryInterface
     /** The longest time for which the library can reserve a job. */
     private const MAX_REDELIVER_SECONDS = 86400;
 
-    /** One less than the library allows, because create() adds one. */
+    /** One less than the library allows, because takeStoreOptions() adds one. */
     private const MAX_CRASHES = 999_999;
 
     /**
@@ -60,7 +61,8 @@ final class TransportFactory implements TransportFactoryInterface
 
     /**
      * @internal
-     * @param array<string, ?string> $classes the class inside each transport's SigningSerializer, if it is known
+     * @param array<string, ?string> $classes by transport, the class of the serializer that Symfony's
+     *     SigningSerializer wraps, or null if unknown. PayloadBuilder needs it to tell the format of a message.
      */
     public function setSignedSerializers(array $classes): void
     {
@@ -98,7 +100,8 @@ final class TransportFactory implements TransportFactoryInterface
             $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->connections->dsnOf(...));
             $inMemory = str_starts_with($parsed->storeDsn(), 'memory:');
             if ($this->fallback && !extension_loaded('jobqueue')) {
-                // Files cannot join a transaction. Where the real store would, they are written after the commit.
+                // With doctrine:// or memory:, rolling back Doctrine's transaction also discards the messages sent in
+                // it. Files cannot be rolled back, so they are written after the commit to get the same effect.
                 $afterCommit = self::takeFlag($parsed, 'after_commit') || $parsed->connectionName !== null || $inMemory;
 
                 return $this->fallback->createTransport($name ?? 'default', $serializer, $inMemory, $afterCommit);
@@ -107,11 +110,13 @@ final class TransportFactory implements TransportFactoryInterface
         } catch (\ValueError | \TypeError | InvalidArgumentException $e) {
             throw new InvalidArgumentException(sprintf('Invalid jobqueue transport "%s": %s', $name, $e->getMessage()));
         }
-        // A worker takes over the messages that a PHP without the extension has saved as files.
+        // Another process, such as a web server without the extension, may have saved messages as files. This lets a
+        // worker move them into the store.
         if (!$inMemory) {
             $this->fallback?->addDestination($name ?? 'default', $serializer, $transport);
         }
 
+        // add() registers the transport and returns it, or its FailureView if it is a failure transport.
         return $this->transports && $name !== null ? $this->transports->add($name, $transport) : $transport;
     }
 
@@ -140,36 +145,26 @@ final class TransportFactory implements TransportFactoryInterface
         $timeout = self::takeNumber($dsn, 'redeliver_timeout', 1, self::MAX_REDELIVER_SECONDS) ?? 30;
         $maxCrashes = (int) (self::takeNumber($dsn, 'max_crashes', 0, self::MAX_CRASHES) ?? 3);
         $afterCommit = self::takeFlag($dsn, 'after_commit');
-        $tracing = self::takeFlag($dsn, 'tracing') ?? false;
-        if ($tracing && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
-            throw new InvalidArgumentException(
-                'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
-            );
-        }
+        $tracing = self::takeTracing($dsn);
 
-        // `migrate` is kept out of $storeKey, so that transports that differ only in it can share worker processes.
         $migrate = self::takeFlag($dsn, 'migrate') ?? true;
-        $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
         $schema = $dsn->take('schema');
-        $storeOptions =
-            [
-                'maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload,
-                // 0 is unlimited. Otherwise one more delivery is needed, in which AbortMiddleware fails the message.
-                'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0,
-            ] + $dsn->storeOptions();
-        if ($schema !== null) {
-            $storeOptions['schema'] = $schema;
-        }
+        $storeOptions = self::takeStoreOptions($dsn, $maxCrashes, $schema);
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
-        // Transports with the same $storeKey can share a connection. Those with the same $location see the same jobs,
-        // even if their other options differ.
+
+        // Transports with the same $storeKey can share a connection and worker processes. They may differ in `queue`
+        // and `migrate`, which is why $storeOptions has neither.
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
+        // Transports with the same $location see the same jobs, even if their other options differ.
         $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));
         $inMemory = str_starts_with($dsn->storeDsn(), 'memory:');
         if ($inMemory) {
             $store = $this->memoryStores[$storeKey] ??= $store;
+            $location = $storeKey;
         }
 
+        // In tests, memory: stands in for Doctrine's database, so a rollback must discard the messages sent in the
+        // transaction. Setting `after_commit` to either value turns this emulation off.
         $sender = new Sender(
             $store,
             $this->connections,
@@ -183,7 +178,7 @@ final class TransportFactory implements TransportFactoryInterface
         return new Transport(
             $store,
             $storeKey,
-            $inMemory ? $storeKey : $location,
+            $location,
             $queue,
             $timeout,
             $maxCrashes,
@@ -193,6 +188,43 @@ final class TransportFactory implements TransportFactoryInterface
             $this->logger,
             $tracing,
         );
+    }
+
+    /**
+     * Returns the options for the Queue. They include all that remain in $dsn, so take the transport's own first.
+     *
+     * @return array<string, mixed>
+     */
+    private static function takeStoreOptions(
+        #[\SensitiveParameter] TransportDsn $dsn,
+        int $maxCrashes,
+        mixed $schema,
+    ): array {
+        $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
+        $options = [
+            'maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload,
+            // 0 is unlimited. A crashed process cannot report its failure to Messenger, so after the last crash the
+            // library must deliver the message once more. AbortMiddleware then fails it without calling a handler.
+            'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0,
+        ];
+        $options += $dsn->storeOptions();
+        if ($schema !== null) {
+            $options['schema'] = $schema;
+        }
+
+        return $options;
+    }
+
+    private static function takeTracing(#[\SensitiveParameter] TransportDsn $dsn): bool
+    {
+        $tracing = self::takeFlag($dsn, 'tracing') ?? false;
+        if ($tracing && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
+            throw new InvalidArgumentException(
+                'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
+            );
+        }
+
+        return $tracing;
     }
 
     /** Removes a numeric option from $dsn and returns it, or null if it is not set. */

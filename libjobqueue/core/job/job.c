@@ -7,8 +7,7 @@
  * The copy of a job that an event listener receives has no `ops`, and is read-only.
  *
  * A handler can be divided into steps, whose results are stored (jobqueue/steps.h). A step that
- * must wait suspends the job: this run of the handler ends, and a later one continues. A `delay_ms`
- * of -1 means that the handler has requested no delay, so the retry policy decides.
+ * must wait suspends the job: this run of the handler ends, and a later one continues.
  */
 #include "core/job/job.h"
 
@@ -25,8 +24,13 @@
 #include "util/error.h"
 #include "util/str.h"
 
+enum { DEFAULT_DELAY = -1 }; /* as delay_ms: the retry policy chooses the delay */
+
 /* ---- initialisation -------------------------------------------------------------------------- */
 
+/* Clears the struct for the next job, but keeps its buffers and its owner. `secrets_epoch` marks
+ * the present moment: the secrets that this process decrypts from now on are masked in the errors
+ * and log of the next job. */
 void jobq__job_reset(jobq_job *job)
 {
     jobq__free(job->own_log);
@@ -70,6 +74,8 @@ static void init_header_and_policy(jobq_job *job, const jobq_conf *worker, const
         job->policy.unknown_handler_timeout_ms = -1;
 }
 
+/* Initialises the job from its stored record. An unreadable header only sets job->header_error,
+ * because such a job must still be settled. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms)
 {
@@ -125,12 +131,14 @@ const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
     return to_string(jobq__failure_hook_source_queue(job->queue), n_out);
 }
 
+/* Estimates the current time on the store's clock. */
 int64_t jobq__job_store_now(const jobq_job *job)
 {
     return job->delivered_at_ms + jobq__clock_mono_ms() - job->delivered_mono_ms;
 }
 
-/* Returns the time until the job times out, or -1 if it has no timeout. */
+/* Returns the time until the job times out, or -1 if it has no timeout. The timeout counts from the
+ * start of the handler, or from the last call of jobq_job_reset_timeout. */
 static int64_t remaining_ms(const jobq_job *job)
 {
     const int64_t since_ms =
@@ -164,7 +172,8 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
     case JOBQ_JOB_PRIORITY:
         return job->priority;
     case JOBQ_JOB_RENEWED:
-        /* A manual retry or a push that replaces the job restarts its deadlines. */
+        /* Whether the job was retried manually or replaced by a later push. Both move the time from
+         * which its deadlines count, which is at first the time of the push. */
         return job->deadline_base_ms > job->enqueued_at_ms;
     case JOBQ_JOB_ENQUEUED_AT_MS:
         return job->enqueued_at_ms;
@@ -223,12 +232,12 @@ jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
 }
 
 /* Registers a sensitive value of the payload, so that errors and logs show "***" instead. Returns
- * false if the caller should stop adding values; one that is only skipped returns true. */
+ * whether the caller may add further values. */
 bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
 {
-    /* Masking a value such as "en" would make every stack trace unreadable. The upper bounds keep a
-     * large payload from pushing decrypted secrets out of the process's limited list
-     * (secrets.h). */
+    /* Masking a short value such as "en" would make every stack trace unreadable. The upper bounds
+     * exist because the process remembers only the most recent values to mask (secrets.h). A large
+     * payload must not make it forget a password that was decrypted earlier. */
     enum { MIN_BYTES = 4, MAX_BYTES = 8192, MAX_VALUES = 256 };
 
     if (!job || job->hidden_value_count == MAX_VALUES)
@@ -284,6 +293,8 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
 
 /* ---- settlement ------------------------------------------------------------------------------ */
 
+/* Returns 0 if the job can still be settled. `code` is the error for a job that is settled
+ * already. */
 int jobq__job_check_open(const jobq_job *job, int code)
 {
     if (job->lease_lost)
@@ -321,6 +332,24 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     return 0;
 }
 
+/* Adds the running step to the job's error, after a timeout, crash or shutdown inside that step. */
+static void describe_interrupted_step(jobq_job *job, jobq_outcome outcome)
+{
+    const char *message = outcome == JOBQ_OUTCOME_TIMED_OUT ? "the step exceeded its timeout"
+                                                            : "the step was interrupted";
+
+    job->job_error.where = jobq__slice_text(job->running_step);
+    if (!job->job_error.message.p)
+        job->job_error.message = jobq__slice_text(message);
+}
+
+static int64_t remaining_suspension_ms(const jobq_job *job)
+{
+    const int64_t elapsed_ms = (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
+
+    return job->suspended_for_ms > elapsed_ms ? job->suspended_for_ms - elapsed_ms : 0;
+}
+
 /* Corrects the outcome, delay and error that the handler reports, according to what happened during
  * the run. In particular, a job that a step has suspended stays suspended, even if the handler then
  * returns or throws. */
@@ -328,28 +357,25 @@ static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *dela
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
 
-    if (job->must_fail) /* jobq__job_apply_cause has set the outcome already */
+    /* This applies the outcome given to jobq__job_force_failure, or a cause that a framework has
+     * reported, for example that the handler's exception was really a timeout. */
+    jobq__job_apply_cause(job, outcome);
+    if (job->must_fail)
         return;
-    if (job->suspended) {
-        const int64_t left_ms =
-            job->suspended_for_ms - (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
 
+    if (job->suspended) {
         *outcome = JOBQ_OUTCOME_SUSPENDED;
-        *delay_ms = left_ms > 0 ? left_ms : 0;
-        job->job_error = job->suspension_error;
+        *delay_ms = remaining_suspension_ms(job);
+        job->job_error = job->suspension_error; /* set if a failed step waits for its retry */
     } else if (*outcome == JOBQ_OUTCOME_RELEASED && job->is_throttled) {
-        *outcome = JOBQ_OUTCOME_THROTTLED; /* a release that max_releases does not count */
+        /* A release after jobq_job_throttle, as for an HTTP 429, does not count in max_releases. */
+        *outcome = JOBQ_OUTCOME_THROTTLED;
     } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
         *outcome = JOBQ_OUTCOME_FAILED;
         jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
     } else if (job->running_step && jobq__outcome_interrupts_step(*outcome)) {
-        /* The run was cut short inside a step, so that step's backoff applies. */
         *delay_ms = job->step_backoff_ms;
-        job->job_error.where = jobq__slice_text(job->running_step);
-        if (!job->job_error.message.p)
-            job->job_error.message = jobq__slice_text(*outcome == JOBQ_OUTCOME_TIMED_OUT
-                                                          ? "the step exceeded its timeout"
-                                                          : "the step was interrupted");
+        describe_interrupted_step(job, *outcome);
     }
 }
 
@@ -361,18 +387,21 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     job->suspended_mono_us = jobq__clock_mono_us();
     job->suspended_for_ms = delay_ms;
     /* If this process dies before it settles the job, that must not count as a crash. */
-    jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
+    jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, DEFAULT_DELAY);
 }
 
+/* Makes the job fail with this outcome and error, whatever the handler does or reports
+ * afterwards. */
 void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
                              jobq__job_error error)
 {
-    /* `suspended` ends the run, and `must_fail` turns that suspension into a failure. */
+    /* The language bindings stop a handler whose job is suspended, so that flag is set too. When
+     * the job is settled, `must_fail` takes precedence (see override_outcome). */
     job->suspended = job->must_fail = true;
     job->forced_outcome = (uint8_t)outcome;
     job->forced_reason = reason;
     job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
-    jobq_job_record_outcome(job, outcome, /* delay_ms */ -1);
+    jobq_job_record_outcome(job, outcome, DEFAULT_DELAY);
 }
 
 void jobq_job_reset_timeout(jobq_job *job)
@@ -384,6 +413,8 @@ void jobq_job_reset_timeout(jobq_job *job)
         job->ops->reset_limits(job);
 }
 
+/* Called when a step was stored. The job has made progress, so its counts of failures, crashes and
+ * releases start again, and so does its timeout. */
 void jobq__job_reset_limits(jobq_job *job)
 {
     jobq__retry_reset_counters(&job->counters);
@@ -406,10 +437,10 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     rc = check_settle_args(job, outcome, delay_ms);
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
-    jobq__job_apply_cause(job, &outcome);
     override_outcome(job, &outcome, &delay_ms);
-    /* A revision (a new payload for the retry) exists only in this process. The outcome must not be
-     * applied without it. */
+    /* A framework may have given the retry a new payload (a revision), which exists only in this
+     * process. No outcome is recorded then, because the worker would apply it with the old
+     * payload. */
     if (!jobq__job_revision(job, outcome).p)
         job->ops->record_outcome(job, outcome, delay_ms);
     return 0;
@@ -424,7 +455,6 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (rc < 0)
         return rc;
     job->handler_outcome = outcome;
-    jobq__job_apply_cause(job, &outcome);
     override_outcome(job, &outcome, &delay_ms);
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
@@ -437,7 +467,7 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 
 int jobq_job_done(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, /* no delay */ -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, DEFAULT_DELAY);
 }
 
 int jobq_job_retry(jobq_job *job, int64_t delay_ms)
@@ -452,8 +482,10 @@ int jobq_job_release(jobq_job *job, int64_t delay_ms)
 
 int jobq_job_fail(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, /* no delay */ -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, DEFAULT_DELAY);
 }
+
+/* ---- the lease and interruptions ------------------------------------------------------------- */
 
 static int check_renewable(jobq_job *job)
 {
@@ -494,16 +526,28 @@ bool jobq_job_is_stopping(const jobq_job *job)
     return job && job->ops && job->ops->is_stopping && job->ops->is_stopping(job);
 }
 
+/* Returns a pending timeout or stop request (JOBQ_INTERRUPT_*), and consumes it. */
 int jobq_job_interrupted(jobq_job *job)
 {
     return job && job->ops && job->ops->interrupted ? job->ops->interrupted(job)
                                                     : JOBQ_INTERRUPT_NONE;
 }
 
+/* Returns the timeout or stop request that this run was sent, even if it has been consumed. */
 int jobq__job_interruption(const jobq_job *job)
 {
     return job && job->ops && job->ops->interruption ? job->ops->interruption(job)
                                                      : JOBQ_INTERRUPT_NONE;
+}
+
+static void set_timeout_error(jobq_job *job)
+{
+    char message[128];
+
+    jobq__format(message, sizeof(message),
+                 "the job exceeded its timeout of %.6g s; the handler returned too late",
+                 (double)job->policy.timeout_ms / 1000);
+    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
 }
 
 /* Returns the real outcome of a handler that has ended with `outcome`. A handler that was
@@ -512,26 +556,22 @@ int jobq__job_interruption(const jobq_job *job)
 jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
     const int interruption = jobq__job_interruption(job);
-    char message[128];
+    const bool returned_or_threw = outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED;
+    const bool may_hide_interruption = returned_or_threw || outcome == JOBQ_OUTCOME_EXITED;
 
-    if (jobq_job_is_suspended(job) &&
-        (outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED))
+    if (jobq_job_is_suspended(job) && returned_or_threw)
         return JOBQ_OUTCOME_SUSPENDED;
-    if (interruption == JOBQ_INTERRUPT_NONE ||
-        (outcome != JOBQ_OUTCOME_DONE && outcome != JOBQ_OUTCOME_FAILED &&
-         outcome != JOBQ_OUTCOME_EXITED))
+    if (interruption == JOBQ_INTERRUPT_NONE || !may_hide_interruption)
         return outcome;
     if (interruption == JOBQ_INTERRUPT_STOP)
         return JOBQ_OUTCOME_STOPPED;
-    if (jobq__job_error_is_empty(&job->job_error)) {
-        jobq__format(message, sizeof(message),
-                     "the job exceeded its timeout of %.6g s; the handler returned too late",
-                     (double)job->policy.timeout_ms / 1000);
-        jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
-    }
+    if (jobq__job_error_is_empty(&job->job_error))
+        set_timeout_error(job);
     return JOBQ_OUTCOME_TIMED_OUT;
 }
 
+/* Declares that the handler can only have been interrupted at a safe point, such as an `await`. The
+ * worker then need not replace this process after a timeout. */
 void jobq_job_set_cooperative(jobq_job *job)
 {
     if (job)
@@ -544,6 +584,7 @@ void jobq_job_free(jobq_job *job)
         job->ops->free(job);
 }
 
+/* Builds the store write that applies the retry policy's decision (`disposition`) to this job. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out)
 {

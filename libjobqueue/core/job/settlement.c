@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a fetched job may start, and builds the settlement: the store write that ends a
- * delivery. It combines the outcome (how the attempt ended) with the disposition (what the retry
- * policy decided: complete, retry, requeue or mark dead).
+ * Decides whether a fetched job may start, and builds the store write that ends its reservation.
+ *
+ * The outcome says how the attempt ended, for example "timed out". From the outcome, the retry
+ * policy derives the disposition, for example "retry in 10 s" or "dead" (failed permanently). The
+ * settlement is the write that applies the disposition and stores the result, error and history.
  *
  * A step is a part of a handler that has a stored result and its own retries (jobqueue/steps.h).
  */
@@ -21,10 +23,11 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
     int reason = JOBQ__REASON_NONE;
-    const int start = jobq__retry_may_start(policy, counters, now_ms, &reason);
+    const int verdict = jobq__retry_may_start(policy, counters, now_ms, &reason);
 
-    if (!cancelled && decode_error == 0 && start == JOBQ__START_RUN)
+    if (!cancelled && decode_error == 0 && verdict == JOBQ__START_RUN)
         return true;
+
     *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
     if (cancelled) {
         out->outcome = JOBQ_OUTCOME_STOPPED; /* the retry policy makes a cancelled job dead */
@@ -36,10 +39,13 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
         out->outcome = JOBQ_OUTCOME_UNDECODABLE;
         out->error = jobq_error_message(jobq_error_last());
     } else {
-        jobq__retry_reject(policy, counters, start, reason, &out->disposition);
+        /* The job has used up its tries or crashes, or has missed a deadline. It becomes dead, or
+         * with on_expire=drop is dropped. A crashed process could not store an error, and a dropped
+         * job has no result for waiting clients, so fixed texts explain these cases. */
+        jobq__retry_reject(policy, counters, verdict, reason, &out->disposition);
         out->decided = true;
         out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
-        out->result_error = start == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
+        out->result_error = verdict == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
     }
     return false;
 }
@@ -105,11 +111,41 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }
 
-/* Whether the job is waiting to retry a failed step. `awaits` is set for every wait at a step, but
- * only this kind has both a delay and an error. */
+/* Whether the job is waiting to retry a failed step. `awaits` means that the job waits at a step,
+ * and may be woken early, for example when its child jobs end. Of these waits, only the backoff of
+ * a failed step has both a delay and an error. */
 static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
 {
     return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
+}
+
+/* Whether the job's last error must be updated even if the attempt adds nothing to its history.
+ * `begins_undos` means that the job has failed, but will roll back its steps before it is dead. */
+static bool is_failure(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
+{
+    return disposition->op == JOBQ_OP_DEAD || ended->outcome == JOBQ_OUTCOME_FAILED ||
+           disposition->begins_undos;
+}
+
+/* Decodes the attempt's error into the zeroed *out. With the option errors=class (`class_only`),
+ * the message and trace must not be stored, so only the exception's class is kept. */
+static void decode_storable_error(const jobq__ended_delivery *ended, jobq__arena *arena,
+                                  jobq__job_error *out)
+{
+    if (ended->error.n > 0)
+        jobq__job_error_read(ended->error, arena, out);
+    if (ended->class_only)
+        *out = (jobq__job_error){.class_name = out->class_name};
+}
+
+/* Returns the encoded form of `error`, which comes from decode_storable_error. */
+static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const jobq__job_error *error,
+                                    jobq__arena *arena, jobq__buf *scratch)
+{
+    if (!ended->class_only)
+        return ended->error; /* nothing was removed */
+    jobq__job_error_write(scratch, error);
+    return copy_to_arena(arena, scratch);
 }
 
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
@@ -117,6 +153,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
 {
     const jobq_outcome outcome = jobq__outcome_to_report(ended->outcome, disposition);
     jobq__job_error error = {0};
+    bool updates_last_error = true;
 
     *out = (jobq_settlement){.token = ended->token,
                              .id = ended->id,
@@ -127,38 +164,27 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
                              .awaits = disposition->awaits,
-                             .group = disposition->lane, /* where a blocked job will wait */
+                             .group = disposition->lane, /* if the job must wait for a limit */
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
     if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY) /* a new payload for the retry */
         jobq__revision_apply(ended->revision, out);
 
-    if (ended->error.n > 0)
-        jobq__job_error_read(ended->error, arena, &error);
-    if (ended->class_only)
-        error = (jobq__job_error){.class_name = error.class_name};
+    decode_storable_error(ended, arena, &error);
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
 
-    /* The job's last error is replaced if the delivery gets a history entry. Without one, it is
-     * replaced only if a step or the handler has failed, if the job is dead, or if its steps are
-     * about to be undone. */
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
     } else if (is_step_backoff(ended, disposition)) {
-        out->awaits = false; /* a plain delay, which an operator can end */
-    } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED &&
-               !disposition->begins_undos) {
-        return; /* the job keeps its previous error */
+        /* Store the backoff as an ordinary retry delay, which an operator can cut short. */
+        out->awaits = false;
+    } else {
+        updates_last_error = is_failure(ended, disposition);
     }
-
-    if (ended->error.n > 0 && ended->class_only) {
-        jobq__job_error_write(scratch, &error);
-        out->error = copy_to_arena(arena, scratch);
-    } else if (ended->error.n > 0) {
-        out->error = ended->error;
-    }
+    if (updates_last_error && ended->error.n > 0)
+        out->error = encode_last_error(ended, &error, arena, scratch);
 }
 
 jobq_settlement jobq__settlement_requeue(const jobq_record *record)

@@ -6,14 +6,16 @@
  * prevent. A fetch that started at the beginning (a full scan) would step over all these rows. It
  * therefore starts at a mark: the position of the last job that this connection took. A queue has
  * one mark per rank, the sort key that encodes the priority. A mark is the job's available_at and
- * seq (its primary key), and -1 means the beginning.
+ * seq (its primary key).
  *
- * A job can still appear before a mark:
- * - It returns to its old position, or becomes ready long after it was due. The server then
- *   increments a counter, the queue's epoch, and ignores marks that are sent with an older epoch.
- * - Its push is slow to commit. The epoch does not change then. To find such jobs, the marks stay
- *   LAG_MS behind the clock, and a full scan runs every RESCAN_US and whenever a scan from the
- *   marks finds too few jobs. These full scans use at most 1/RESCAN_COST_FACTOR of the time.
+ * A job can still appear before a mark, in two ways:
+ *
+ * 1. It is requeued at its old position, or becomes ready long after it was due. The server then
+ *    increments a counter, the queue's epoch, and ignores marks that are sent with an older epoch.
+ * 2. Its push is slow to commit: job A is inserted before B, but becomes visible only after B was
+ *    taken. The epoch does not change. The marks stay LAG_MS behind the clock to cover short
+ *    delays. For longer ones, a full scan runs every RESCAN_US, and whenever a scan from the marks
+ *    finds too few jobs. These full scans use at most 1/RESCAN_COST_FACTOR of the time.
  */
 #include <string.h>
 
@@ -21,11 +23,13 @@
 #include "util/clock.h"
 
 enum { LAG_MS = 1000, RESCAN_US = 2000000, RESCAN_COST_FACTOR = 20 };
+enum { BEGINNING = -1 };   /* a mark that lies before all jobs */
+enum { STALE_EPOCH = -1 }; /* never current, so the server ignores the marks */
 
 void jobq__pgsql_reset_marks(pgsql_store *store)
 {
     store->queue_marks_created = 0;
-    store->due_mark = -1;
+    store->due_mark = BEGINNING;
     store->due_scan_us = store->due_scan_cost_us = 0;
 }
 
@@ -49,26 +53,35 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
     memcpy(marks->name, queue.p, queue.n);
     marks->name_length = queue.n;
     for (int i = 0; i < JOBQ__RANKS; i++)
-        marks->available_at[i] = marks->seq[i] = -1;
+        marks->available_at[i] = marks->seq[i] = BEGINNING;
     return marks;
+}
+
+static int64_t time_since_full_scan_us(const pgsql_marks *marks, int64_t now_us)
+{
+    return now_us - marks->full_scan_us;
 }
 
 /* Returns whether another full scan is affordable. After one that took 5 ms, for example, the next
  * may follow 100 ms later. */
 static bool may_rescan(const pgsql_marks *marks, int64_t now_us)
 {
-    return now_us - marks->full_scan_us >= marks->full_scan_cost_us * RESCAN_COST_FACTOR;
+    return time_since_full_scan_us(marks, now_us) >= marks->full_scan_cost_us * RESCAN_COST_FACTOR;
 }
 
 static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
 {
-    return !marks->valid ||
-           (now_us - marks->full_scan_us >= RESCAN_US && may_rescan(marks, now_us));
+    if (!marks->valid) /* the queue has not had its first full scan */
+        return true;
+    return time_since_full_scan_us(marks, now_us) >= RESCAN_US && may_rescan(marks, now_us);
 }
 
-/* Returns the PG_SCAN_* value that tells the server how to scan a queue. A scan takes one index
- * lookup per rank, so for a queue that had no jobs last time, a single lookup first checks whether
- * it is still empty. That lookup counts as a full scan. */
+/* Returns how the server is to scan a queue:
+ * - FROM_MARKS: only from the marks.
+ * - MAY_RESCAN: from the marks, and again from the beginning if it finds too few jobs.
+ * - CHECK_EMPTY: like MAY_RESCAN, for a queue that had no jobs last time. The server first checks
+ *   whether the queue is still empty, which takes one index lookup instead of one per rank. The
+ *   check starts at the beginning, so it counts as a full scan. */
 static int scan_mode(const pgsql_marks *marks, int64_t now_us)
 {
     if (!may_rescan(marks, now_us))
@@ -76,17 +89,21 @@ static int scan_mode(const pgsql_marks *marks, int64_t now_us)
     return marks->may_have_jobs ? PG_SCAN_MAY_RESCAN : PG_SCAN_CHECK_EMPTY;
 }
 
-static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count,
-                          bool send_seqs)
+static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count)
 {
     jobq__pgsql_add_array(args, PG_INT8, count * JOBQ__RANKS);
     for (size_t i = 0; i < count; i++)
         for (int rank = 0; rank < JOBQ__RANKS; rank++)
-            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[rank]
-                                                   : queue_marks[i].available_at[rank]);
+            jobq__pgsql_append_int(args, queue_marks[i].available_at[rank]);
+
+    jobq__pgsql_add_array(args, PG_INT8, count * JOBQ__RANKS);
+    for (size_t i = 0; i < count; i++)
+        for (int rank = 0; rank < JOBQ__RANKS; rank++)
+            jobq__pgsql_append_int(args, queue_marks[i].seq[rank]);
 }
 
-/* Adds four arrays: an epoch and a scan mode per queue, and the two parts of every mark. */
+/* Adds four arrays to the parameters of the query that fetches jobs: each queue's epoch, each
+ * queue's scan mode, each mark's available_at, and each mark's seq. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count)
 {
@@ -97,20 +114,18 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     if (count > PG_CACHED_QUEUES) /* without marks, every queue is scanned from the start */
         count = 0;
 
-    /* An epoch of -1 is never current, so it makes the server ignore the marks. */
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++) {
         const pgsql_marks *marks = jobq__pgsql_get_marks(store, queues[i]);
 
         queue_marks[i] = marks ? *marks : (pgsql_marks){.valid = false};
-        jobq__pgsql_append_int(args,
-                               must_rescan(&queue_marks[i], now_us) ? -1 : queue_marks[i].epoch);
+        jobq__pgsql_append_int(args, must_rescan(&queue_marks[i], now_us) ? STALE_EPOCH
+                                                                          : queue_marks[i].epoch);
     }
     jobq__pgsql_add_array(args, PG_INT2, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(args, scan_mode(&queue_marks[i], now_us));
-    add_positions(args, queue_marks, count, /* send_seqs */ false);
-    add_positions(args, queue_marks, count, /* send_seqs */ true);
+    add_positions(args, queue_marks, count);
 }
 
 /* `cost_us` is the duration of a full scan, or -1 after a scan from the marks. */
@@ -131,26 +146,28 @@ void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at
     bool recent = available_at > now_ms - LAG_MS;
 
     marks->available_at[rank] = recent ? now_ms - LAG_MS : available_at;
-    marks->seq[rank] = recent ? -1 : seq;
+    marks->seq[rank] = recent ? BEGINNING : seq;
 }
 
+/* Called when a full scan has stopped at `rank` because it had enough jobs. The later ranks may
+ * still have jobs before their marks, so their next scan must start at the beginning. */
 void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 {
     for (int i = rank + 1; i < JOBQ__RANKS; i++)
-        marks->available_at[i] = marks->seq[i] = -1;
+        marks->available_at[i] = marks->seq[i] = BEGINNING;
 }
 
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
 /* Returns where a scan of delayed jobs starts: at the due mark, the time up to which all due jobs
- * have been handled. When it is time for a full scan, this resets the mark to -1. */
+ * have been handled. When it is time for a full scan, this resets the mark. */
 int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 {
-    const int64_t now_us = jobq__clock_mono_us();
+    const int64_t since_full_scan_us = jobq__clock_mono_us() - store->due_scan_us;
     const int64_t min_interval_us = store->due_scan_cost_us * RESCAN_COST_FACTOR;
 
-    if (now_us - store->due_scan_us >= jobq__max(min_interval_us, RESCAN_US))
-        store->due_mark = -1;
+    if (since_full_scan_us >= jobq__max(min_interval_us, RESCAN_US))
+        store->due_mark = BEGINNING;
     return store->due_mark;
 }
 
@@ -159,7 +176,7 @@ int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us, bool all_handled,
                               int64_t now_ms)
 {
-    if (mark < 0) {
+    if (mark < 0) { /* it was a full scan */
         store->due_scan_us = jobq__clock_mono_us();
         store->due_scan_cost_us = cost_us;
     }

@@ -29,16 +29,20 @@ typedef struct {
     rds_names expired; /* workers whose lease has expired */
 } due_queue;
 
+/* What find_due_work() has learned about a list of queues. The arrays are in the store's arena. */
 typedef struct {
     jobq_maintenance *params;
-    due_queue *queues; /* those that have work now; in the store's arena */
+    due_queue *queues; /* only the queues that have work now */
     size_t count;
-    int64_t due_in_ms; /* time until more work is due; -1 = none */
+    int64_t *next_ms; /* for every queue of the list: when it is due next, 0 = never */
+    size_t next_count;
+    int64_t due_in_ms; /* time until any of the queues is due; -1 = never */
     bool clock_read;   /* params->now_ms has been set from a reply */
-    int64_t *next_ms;  /* for each visited queue: when it is due next, 0 = never */
-    size_t visited;
 } due_work;
 
+/* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. No job is
+ * rescued just after an outage, when its worker may not have reconnected yet: `allow_rescue` is
+ * false after this worker's own outage, and `started_at_ms` tells the script when Redis started. */
 static void add_due_script(const rds_visit *visit)
 {
     const due_work *due = visit->context;
@@ -55,28 +59,30 @@ static void keep_earliest_due_time(due_work *due, int64_t now_ms, int64_t next_m
 {
     int64_t remaining = next_ms > now_ms ? next_ms - now_ms : 0;
 
-    if (!due->clock_read)
-        due->params->now_ms = now_ms;
-    due->clock_read = true;
     if (next_ms > 0 && (due->due_in_ms < 0 || remaining < due->due_in_ms))
         due->due_in_ms = remaining;
 }
 
-/* Reads the reply of find_due_work.lua. */
+/* Reads the reply of find_due_work.lua: two times, and then three values for each queue. */
 static int read_due(const rds_visit *visit, const rds_reply *reply)
 {
     enum { LEADING_TIMES = 2 };
     enum { HAS_DUE_JOBS, EXPIRED_WORKERS, NEXT_DUE, VALUES_PER_QUEUE };
     due_work *due = visit->context;
     rds_iter iter = {reply, 0};
-    int64_t now_ms;
+    int64_t now_ms, earliest_due_ms;
     int rc = 0;
 
     if (reply->count != LEADING_TIMES + VALUES_PER_QUEUE * visit->count)
         return jobq__redis_protocol_error(visit->store);
 
     now_ms = jobq__redis_next_bounded(&iter);
-    keep_earliest_due_time(due, now_ms, jobq__redis_next_bounded(&iter));
+    earliest_due_ms = jobq__redis_next_bounded(&iter);
+    if (!due->clock_read)
+        due->params->now_ms = now_ms;
+    due->clock_read = true;
+    keep_earliest_due_time(due, now_ms, earliest_due_ms);
+
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
         rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
         const rds_reply *expired = fields[EXPIRED_WORKERS];
@@ -84,7 +90,7 @@ static int read_due(const rds_visit *visit, const rds_reply *reply)
 
         work->has_due_jobs = fields[HAS_DUE_JOBS]->integer != 0;
         work->queue = visit->queues[i];
-        due->next_ms[due->visited++] = fields[NEXT_DUE]->integer;
+        due->next_ms[due->next_count++] = fields[NEXT_DUE]->integer;
         rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
         if (work->has_due_jobs || expired->count > 0)
             due->count++;
@@ -99,7 +105,7 @@ static int find_due_work(rds_store *store, const rds_names *queues, due_work *du
                                         .multi_queue = true,
                                         .idempotency = RDS_IDEMPOTENT};
 
-    due->count = due->visited = 0;
+    due->count = due->next_count = 0;
     due->due_in_ms = -1;
     due->clock_read = false;
     due->queues = RDS_NEW_ARRAY(store, due_queue, queues->count);
@@ -144,7 +150,8 @@ static int promote_and_purge(rds_store *store, jobq_maintenance *params, jobq_sl
     return rc;
 }
 
-/* Adds the history entry for a crash. The caller has encoded the parts around the worker's id. */
+/* Adds the history entry that a job gets if its rescue counts as a crash, or an empty argument if
+ * no entry is wanted. The entry is already encoded, except for the worker's id in its middle. */
 static void add_crash_history(rds_store *store, const jobq_maintenance *params, jobq_slice worker)
 {
     jobq__buf *out = jobq__redis_scratch(store);
@@ -158,6 +165,8 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *params, 
     jobq__redis_add_buf(&store->conn, out);
 }
 
+/* Makes the jobs of an expired worker ready again. If a job had not started yet, only
+ * `stalls_per_crash` rescues in a row count as one crash. */
 static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
                        jobq_slice worker)
 {
@@ -205,7 +214,7 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
     return rc;
 }
 
-/* ---- queues that this handle serves ---------------------------------------------------------- */
+/* ---- queues that this worker serves ---------------------------------------------------------- */
 
 /* Gives a lease to each worker that has reserved jobs but whose lease is missing from Redis.
  * Without a lease that can expire, those jobs would never be rescued. */
@@ -219,23 +228,28 @@ static int restore_leases(rds_store *store, const rds_names *queues)
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-/* Maintains the queues that this handle reserves from. Every RESTORE_INTERVAL_MS it also repairs
- * what Redis may have lost: their entries in the list of queues, and their leases. */
+/* Restores what Redis may have lost: the queues' entries in :queues, and their workers' leases. */
+static int repair_queues(rds_store *store, const rds_names *queues)
+{
+    const jobq_slice no_job_id = jobq__slice(NULL, 0);
+
+    jobq__redis_begin_register(store, queues->count);
+    for (size_t i = 0; i < queues->count; i++)
+        jobq__redis_add_registration(store, queues->names[i], no_job_id);
+    return restore_leases(store, queues); /* also sends the pipelined registrations */
+}
+
 static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
-    due_work due = {.params = params};
+    const bool is_repair_due = !store->leases_restored_at_ms ||
+                               now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS;
     const rds_names *queues = &store->local.queues;
+    due_work due = {.params = params};
 
-    if (params->allow_rescue && queues->count > 0 &&
-        (!store->leases_restored_at_ms ||
-         now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS)) {
-        int rc;
+    if (params->allow_rescue && queues->count > 0 && is_repair_due) {
+        const int rc = repair_queues(store, queues);
 
-        jobq__redis_begin_register(store, queues->count);
-        for (size_t i = 0; i < queues->count; i++)
-            jobq__redis_add_registration(store, queues->names[i], jobq__slice(NULL, 0));
-        rc = restore_leases(store, queues);
         if (rc < 0)
             return rc;
         store->leases_restored_at_ms = now_ms;
@@ -282,7 +296,7 @@ static const struct {
     int interval_ms; /* until the next check of a member that stays */
 } schedules[SCHEDULE_COUNT] = {
     [QUEUES] = {":queues", add_delete_if_unused, HOUR_MS},
-    [DUE] = {":due", NULL, 0}, /* handled by maintain_queues() */
+    [DUE] = {":due", NULL, 0}, /* see process_due_queues() */
     [ACTIVE_QUEUES] = {":active_queues", add_has_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", add_route_has_job, 6 * HOUR_MS},
 };
@@ -305,9 +319,9 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    /* Wake up for the next member of :due, except in a worker that serves many queues (watch.c).
-     * That worker has its own timers, and adds a member for almost every job, so it would wake up
-     * constantly. */
+    /* The third time is when the next member of :due becomes due, and the worker wakes up then. A
+     * worker that serves very many queues has a `watcher` (watch.c) with its own timers instead.
+     * Nearly all of its jobs add a queue to :due, so it would otherwise wake up constantly. */
     if (!store->watcher)
         params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
@@ -317,41 +331,69 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     return rc;
 }
 
-/* Does the work for the claimed members of one schedule, and then reschedules or removes them. */
+/* Begins the script that ends the claim on a schedule's members. The caller then adds each member
+ * and the time of its next check, or 0 to remove the member. */
+static void begin_reschedule(rds_store *store, const claimed_members *claimed, int schedule)
+{
+    const size_t argc = 2 + 2 * claimed->members[schedule].count;
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_MAINTENANCE, NULL, 0, argc);
+    jobq__redis_add_string(&store->conn, schedules[schedule].key);
+    jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
+}
+
+/* Maintains the claimed queues of :due, and reschedules each for the time of its next work. */
+static int process_due_queues(rds_store *store, jobq_maintenance *params,
+                              const claimed_members *claimed)
+{
+    const rds_names *queues = &claimed->members[DUE];
+    due_work due = {.params = params};
+    const int rc = maintain_queues(store, queues, &due);
+
+    if (rc < 0)
+        return rc;
+
+    begin_reschedule(store, claimed, DUE);
+    for (size_t i = 0; i < queues->count; i++) {
+        jobq__redis_add_slice(&store->conn, queues->names[i]);
+        jobq__redis_add_int(&store->conn, due.next_ms[i]);
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+}
+
+/* Removes the claimed members that are no longer in use, and reschedules the others. */
+static int prune_schedule(rds_store *store, const claimed_members *claimed, int schedule)
+{
+    const rds_names *members = &claimed->members[schedule];
+    const int64_t next_check_ms = claimed->now_ms + schedules[schedule].interval_ms;
+    rds_reply **in_use = NULL;
+    int rc;
+
+    for (size_t i = 0; i < members->count; i++)
+        schedules[schedule].add_command(store, members->names[i]);
+    rc = jobq__redis_flush(store, &in_use, RDS_IDEMPOTENT);
+    if (rc < 0)
+        return rc;
+
+    begin_reschedule(store, claimed, schedule);
+    for (size_t i = 0; i < members->count; i++) {
+        jobq__redis_add_slice(&store->conn, members->names[i]);
+        jobq__redis_add_int(&store->conn, in_use[i]->integer ? next_check_ms : 0);
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+}
+
 static int process_schedule(rds_store *store, jobq_maintenance *params,
                             const claimed_members *claimed, int schedule)
 {
     const rds_names *members = &claimed->members[schedule];
-    due_work due = {.params = params};
-    rds_reply **in_use = NULL;
-    int rc = schedule == QUEUES ? restore_leases(store, members) : 0;
+    const int rc = schedule == QUEUES ? restore_leases(store, members) : 0;
 
     if (rc < 0 || members->count == 0)
         return rc;
-    if (schedule == DUE) {
-        rc = maintain_queues(store, members, &due);
-    } else {
-        for (size_t i = 0; i < members->count; i++)
-            schedules[schedule].add_command(store, members->names[i]);
-        rc = jobq__redis_flush(store, &in_use, RDS_IDEMPOTENT);
-    }
-    if (rc < 0)
-        return rc;
-
-    jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_MAINTENANCE, NULL, 0, 2 + 2 * members->count);
-    jobq__redis_add_string(&store->conn, schedules[schedule].key);
-    jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
-    for (size_t i = 0; i < members->count; i++) {
-        int64_t next_ms = 0; /* 0 removes the member */
-
-        if (schedule == DUE)
-            next_ms = due.next_ms[i];
-        else if (in_use[i]->integer)
-            next_ms = claimed->now_ms + schedules[schedule].interval_ms;
-        jobq__redis_add_slice(&store->conn, members->names[i]);
-        jobq__redis_add_int(&store->conn, next_ms);
-    }
-    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+    if (schedule == DUE)
+        return process_due_queues(store, params, claimed);
+    return prune_schedule(store, claimed, schedule);
 }
 
 int jobq__redis_maintain(void *handle, jobq_maintenance *params)
@@ -377,6 +419,9 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *params)
         params->more = false;
         rc = 0;
     }
+
+    /* `more` asks the caller to call again soon. So far it means only that a schedule may have more
+     * due members than were claimed. Reaching the limit of jobs is the second reason. */
     store->maintenance_overdue = params->more;
     params->more |= params->handled >= params->limit;
     store->next_due_ms = params->next_due_ms;

@@ -13,9 +13,12 @@
  * 4. derives each flow's state from its counters, and pushes the callbacks of finished flows;
  * 5. stores the summaries, and cancels the jobs of stopped flows (cancel_members.c).
  *
- * A flow is "stopped" if it was cancelled, or abandoned by its producer. It has a "parent" if a job
- * has started the members as its child jobs (parent.h). A parent that no longer waits "withdraws"
- * the flow, which cancels it; a retried parent "reopens" it.
+ * A flow is "stopped" if it was cancelled, or if its producer gave up before storing all members.
+ *
+ * The child jobs that a job starts and waits for are also a batch, and that job is the batch's
+ * "parent" (parent.h). When the batch finishes, its results are reported to the parent. If the
+ * parent stops waiting first, for example because it was cancelled, it "withdraws" the batch, which
+ * cancels the children. If the parent is retried later, it "reopens" the batch and retries them.
  */
 #include "orchestration/flows/advance.h"
 
@@ -38,17 +41,23 @@ typedef struct pending_event {
     jobq__loaded_flow *flow;
 } pending_event;
 
+/* Returns how many of the journal's entries fit into one round, and sets *is_full_out if they
+ * exceed its limits. An entry is either about one job of this queue, or is a message with any
+ * number of events from a client or another queue. */
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
 {
     size_t events = 0, bytes = 0;
 
     for (size_t i = 0; i < count; i++) {
-        /* An entry about a single job counts once. A message can contain many events. */
-        events += entries[i].event || entries[i].id.p ? 1 : jobq__message_event_count(&entries[i]);
+        const bool is_about_job = entries[i].event || entries[i].id.p;
+
+        events += is_about_job ? 1 : jobq__message_event_count(&entries[i]);
         bytes += entries[i].header.n + entries[i].data.n;
-        *is_full_out |= events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES;
-        if (i > 0 && (events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES))
-            return i;
+        if (events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES) {
+            *is_full_out = true;
+            if (i > 0) /* the first entry is taken whatever its size */
+                return i;
+        }
     }
     return count;
 }
@@ -68,11 +77,28 @@ static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
     return jobq__member_result_key(txn, event->flow, event->key, event->index);
 }
 
-/* Whether the member is among the first of its batch, which appear in listings. Their results are
- * stored even if they are null, because the stored form also has the job's name and run time. */
-static bool is_listed(int64_t index)
+/* Whether a result need not be stored. A large batch omits null results, except for its first
+ * members: listings show those, and take the job's name and run time from the stored result. */
+static bool can_omit_result(jobq__txn *txn, const jobq__flow_summary *summary, int64_t member_index,
+                            jobq_slice result)
 {
-    return index < JOBQ_FLOW_LISTED_MEMBERS;
+    return summary->kind == JOBQ_FLOW_BATCH && member_index >= JOBQ_FLOW_LISTED_MEMBERS &&
+           is_nil_result(txn, result);
+}
+
+static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq__flow_event *event)
+{
+    jobq_slice result = event->data;
+
+    if (result.n == 0) {
+        result = jobq__slice_text(JOBQ__RESULT_UNKNOWN);
+    } else if (summary->parent.p) {
+        /* The results for a parent have a total size limit. Beyond it, an error is stored. */
+        result = jobq__child_result_reserve(txn, summary, result);
+    } else if (can_omit_result(txn, summary, event->index, result)) {
+        return;
+    }
+    jobq__member_result_put(txn, result_key(txn, event), result);
 }
 
 /* Counts a member as done, stores its result, and adds a task to start the members that waited for
@@ -80,23 +106,13 @@ static bool is_listed(int64_t index)
 static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
-    jobq__txn *txn = updater->txn;
-    const bool is_batch = flow->summary.kind == JOBQ_FLOW_BATCH;
+    const bool was_added = event->index >= JOBQ__FIRST_ADDED_INDEX;
 
     flow->summary.done++;
-    if (event->data.n == 0) {
-        jobq__member_result_put(txn, result_key(txn, event),
-                                jobq__slice_text(JOBQ__RESULT_UNKNOWN));
-    } else if (flow->summary.parent.p) {
-        const jobq_slice result = jobq__child_result_reserve(txn, &flow->summary, event->data);
-
-        jobq__member_result_put(txn, result_key(txn, event), result);
-    } else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data)) {
-        jobq__member_result_put(txn, result_key(txn, event), event->data);
-    }
-    if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
+    store_result(updater->txn, &flow->summary, event);
+    if (flow->summary.kind == JOBQ_FLOW_BATCH || was_added)
         return;
-    flow->summary.notifying++;
+    flow->summary.notifying++; /* keeps the flow from finishing until the task has run */
     jobq__task_add(updater,
                    (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
 }
@@ -122,24 +138,32 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
+/* An operator may retry a dead child job for which no parent waits any more. This sets a timer that
+ * cancels the child again in that case. If the parent has already been told of the failure, the
+ * timer is delayed, so that the parent can be retried too and reopen the flow. */
+static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
+{
+    if (flow->summary.is_reported)
+        jobq__parent_watch_after(txn, flow->id, JOBQ__MIN_WATCH_MS);
+    else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
+        jobq__parent_watch_after(txn, flow->id, 0);
+}
+
 /* Reverses fail_member for a dead member that was retried. */
 static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                   const jobq__flow_event *event)
 {
     flow->summary.failed--;
-    /* A retried child job may run only if its parent wants it, so a timer checks that. A parent
-     * that already has the outcomes gets time to reopen the flow first. */
-    if (flow->summary.is_reported)
-        jobq__parent_watch_after(updater->txn, flow->id, JOBQ__MIN_WATCH_MS);
-    else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
-        jobq__parent_watch_after(updater->txn, flow->id, 0);
+    schedule_parent_check(updater->txn, flow);
     if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
         flow->summary.has_failure = false;
     flow->summary.finished_at_ms = 0;
     jobq__txn_delete(updater->txn, result_key(updater->txn, event));
 }
 
-/* Whether the member was deleted instead of being run, because its flow is stopped. */
+/* Whether the member did not run because its flow is stopped. Either it was deleted from its queue
+ * (CLEARED), or a worker fetched it and completed it with a marker as its result. A deleted child
+ * job counts as failed instead. */
 static bool is_skip(const jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_CLEARED)
@@ -156,37 +180,51 @@ static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
                              jobq__slice_text(JOBQ__RESULT_OF_ERASED));
 }
 
-/* Keeps the summary's counts of dead and cancelled jobs, and a key for each dead job. The key's
- * value is not empty if the job was counted as cancelled, so that this count can be reversed
- * too. */
-static void track_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
+/* Counts a dead (permanently failed) job, and stores a key for it. The key's value tells
+ * remove_dead_job whether the job was also counted as cancelled. A child that its parent has
+ * withdrawn is not counted as cancelled, because reopening the flow will retry it. */
+static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
-    if (event->type == JOBQ_JOB_EVENT_DEAD) {
-        const int64_t reason = event->count;
-        const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
+    const int64_t reason = event->count;
+    const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
 
-        flow->summary.dead++;
-        flow->summary.cancelled += is_cancelled;
-        jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
-                      jobq__slice_text(is_cancelled ? "c" : ""));
-    } else if (event->type == JOBQ_JOB_EVENT_RETRIED ||
-               event->type == JOBQ_JOB_EVENT_DEAD_DELETED) {
-        const jobq_slice key = jobq__member_dead_key(txn, flow->id, event->job_id);
+    flow->summary.dead++;
+    flow->summary.cancelled += is_cancelled;
+    jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
+                  jobq__slice_text(is_cancelled ? "c" : ""));
+}
 
-        flow->summary.dead--;
-        if (jobq__txn_get(txn, key).n > 0)
-            flow->summary.cancelled--;
-        else if (flow->summary.retrying > 0) /* a reopened flow awaits this many retries */
-            flow->summary.retrying--;
-        jobq__txn_delete(txn, key);
-    }
+/* Reverses add_dead_job. A reopened flow counts in `retrying` the dead jobs that have yet to be
+ * retried, so that it does not finish again before they have run. */
+static void remove_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
+{
+    const jobq_slice key = jobq__member_dead_key(txn, flow->id, event->job_id);
+    const bool was_cancelled = jobq__txn_get(txn, key).n > 0;
+
+    flow->summary.dead--;
+    if (was_cancelled)
+        flow->summary.cancelled--;
+    else if (flow->summary.retrying > 0)
+        flow->summary.retrying--;
+    jobq__txn_delete(txn, key);
+}
+
+static bool removes_dead_job(const jobq__flow_event *event)
+{
+    return event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED;
 }
 
 static void apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
-    track_dead_job(updater->txn, flow, event);
-    if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
+    const bool is_callback = event->index >= JOBQ__FIRST_CALLBACK_INDEX;
+
+    if (event->type == JOBQ_JOB_EVENT_DEAD)
+        add_dead_job(updater->txn, flow, event);
+    else if (removes_dead_job(event))
+        remove_dead_job(updater->txn, flow, event);
+
+    if (is_callback) {
         /* A dead callback may be retried, so it stays open until it is done or deleted. */
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
@@ -217,10 +255,11 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
 {
     jobq__flow_summary *summary = &flow->summary;
     const int64_t now_ms = updater->txn->now_ms;
+    const int64_t members_so_far = event->index, newly_enqueued = event->count;
     jobq_slice queues = event->data, queue;
 
-    summary->created = event->index;  /* the number of members so far */
-    summary->started += event->count; /* how many this chunk has enqueued */
+    summary->created = members_so_far;
+    summary->started += newly_enqueued;
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
         jobq__flow_note_queue(updater->txn, summary, queue);
@@ -230,7 +269,7 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     summary->last_chunk_at_ms = now_ms;
 
     /* The flow was stopped before this chunk arrived, so its members must be cancelled too. */
-    if (jobq__flow_is_stopped(summary) && event->count > 0)
+    if (jobq__flow_is_stopped(summary) && newly_enqueued > 0)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
@@ -243,8 +282,8 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     char id[JOBQ__MEMBER_ID_SIZE];
     jobq_push push;
 
-    /* A running member normally keeps its flow from finishing. If the flow has finished, that
-     * member had lost its lease, and its job is ignored. */
+    /* A running member normally keeps its flow from finishing. If the flow has finished anyway, the
+     * request came from a worker that had lost the member's lease, and is ignored. */
     jobq__decode_push(&in, &push);
     if (in.failed || summary->finished_at_ms > 0)
         return;
@@ -262,12 +301,31 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                                   .data = jobq__txn_encoded(updater->txn)});
 }
 
-/* Applies an event in the flow's home queue. In CANCEL and WITHDRAW, `count` is 1 for a "hard"
- * cancellation, which also interrupts running jobs. */
+static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        int64_t interrupts_jobs)
+{
+    flow->summary.cancels_hard |= interrupts_jobs;
+    if (flow->summary.finished_at_ms == 0)
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Reopening a flow increments its generation. A withdrawal that was sent before the reopening and
+ * arrives after it must not cancel the retried children. */
+static void withdraw_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t generation,
+                          int64_t interrupts_jobs)
+{
+    if (generation < flow->summary.generation)
+        return;
+    flow->summary.cancels_hard |= interrupts_jobs;
+    jobq__flow_withdraw(updater, flow);
+}
+
+/* Applies an event in the flow's home queue. An event's `index`, `count` and `data` are general
+ * arguments, whose meaning depends on its type. */
 static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
-    if (flow->summary.is_discarded) /* it only waits to be deleted */
+    if (flow->summary.is_discarded) /* the flow was damaged or is being erased */
         return;
     switch (event->type) {
     case JOBQ__FLOW_EVENT_CHUNK:
@@ -278,15 +336,11 @@ static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_abandon(updater, flow);
         break;
     case JOBQ__FLOW_EVENT_CANCEL:
-        flow->summary.cancels_hard |= event->count;
-        if (flow->summary.finished_at_ms == 0)
-            jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+        cancel_flow(updater, flow, /* interrupts_jobs */ event->count);
         break;
     case JOBQ__FLOW_EVENT_WITHDRAW:
-        if (event->index < flow->summary.generation) /* sent before the flow was reopened */
-            break;
-        flow->summary.cancels_hard |= event->count;
-        jobq__flow_withdraw(updater, flow);
+        withdraw_flow(updater, flow, /* generation */ event->index,
+                      /* interrupts_jobs */ event->count);
         break;
     case JOBQ__FLOW_EVENT_ADD:
         add_member(updater, flow, event);
@@ -362,7 +416,7 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     const bool is_unfinished =
         flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
 
-    /* The key's existence marks the flow as unfinished. NULL deletes it. */
+    /* `jobqueue doctor` finds the unfinished flows by this empty key. NULL deletes the key. */
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, flow->id),
                   jobq__slice_text(is_unfinished ? "" : NULL));
     if (!flow->exists)
@@ -372,8 +426,9 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     jobq__flow_summary_put(txn, &flow->summary);
 }
 
-/* Applies or forwards an event. The event of an unreadable flow is dropped and reported, because
- * keeping its journal entry for later would hold up limits and other flows. */
+/* Applies or forwards an event. The journal is consumed in order, so keeping the event of an
+ * unreadable flow for later would hold up all of the queue's background work. Such an event is
+ * dropped, and the flow's counts are reported as damaged. */
 static void dispatch_event(jobq__flow_updater *updater, const pending_event *pending)
 {
     jobq__loaded_flow *flow = pending->flow;
@@ -384,6 +439,21 @@ static void dispatch_event(jobq__flow_updater *updater, const pending_event *pen
         jobq__flow_report_damage(updater, flow, "its count of members");
     else if (flow->exists)
         apply_event(updater, flow, &pending->event);
+}
+
+/* Announces the keys that applying the event will read, so that they are fetched together. */
+static void prefetch_for_event(jobq__txn *txn, const pending_event *pending, bool is_first_of_flow)
+{
+    const jobq__flow_event *event = &pending->event;
+
+    /* A member's node lists the members that wait for it. The kind of the flow is not known yet, so
+     * only one node per flow is prefetched: a chain needs no more, and a batch has no nodes. */
+    if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
+        jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
+    if (pending->flow && removes_dead_job(event))
+        jobq__txn_prefetch(txn, jobq__member_dead_key(txn, event->flow, event->job_id));
+    if (pending->flow && event->type == JOBQ_JOB_EVENT_CLEARED) /* for is_erasure */
+        jobq__txn_prefetch(txn, result_key(txn, event));
 }
 
 /* Appends the event to the list that ends at `end`, and returns the new end. Also adds its flow to
@@ -402,23 +472,15 @@ static pending_event **append_event(jobq__flow_updater *updater, pending_event *
     if (is_for_home && jobq__slice_equal(event->to, updater->txn->queue))
         pending->flow = jobq__updater_get_flow(updater, event->flow);
     is_first_of_flow = updater->flows != previous_first; /* a new flow is prepended */
+    prefetch_for_event(updater->txn, pending, is_first_of_flow);
 
-    /* Prefetch what applying the event will read. A done member's dependents are prefetched only
-     * for the first event of a flow: that suffices for a chain, and a batch has none. */
-    if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
-        jobq__txn_prefetch(updater->txn,
-                           jobq__member_node_key(updater->txn, event->flow, event->index));
-    if (pending->flow &&
-        (event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED))
-        jobq__txn_prefetch(updater->txn,
-                           jobq__member_dead_key(updater->txn, event->flow, event->job_id));
-    if (pending->flow && event->type == JOBQ_JOB_EVENT_CLEARED)
-        jobq__txn_prefetch(updater->txn, result_key(updater->txn, event));
     *end = pending;
     return &pending->next;
 }
 
-/* Turns a journal entry into an event. Returns false if it is not about a member or callback. */
+/* Turns a journal entry into an event. Returns false if it is not about a member or callback. The
+ * event's `data` is the result of a done job. For other jobs it is their queue, where the home
+ * queue can look up the error. */
 static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
 {
     jobq__header header = {0};
@@ -439,7 +501,9 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
     return out->index >= 0;
 }
 
-/* Returns the events in the order of the journal. */
+/* Returns the events in the order of the journal. An entry yields either one job event, or the
+ * events of a message. jobq__message_receive returns nothing for other entries and for
+ * duplicates. */
 static pending_event *collect_events(jobq__flow_updater *updater, const jobq__round *round)
 {
     pending_event *first = NULL, **end = &first;
@@ -475,6 +539,7 @@ static bool is_cancellation_timer(const jobq__timer *timer)
     return is_flow_timer(timer) && *(const char *)timer->subject.p == JOBQ__TASK_CANCEL_MEMBERS;
 }
 
+/* Takes up the tasks that earlier rounds have deferred, and whose timers are now due. */
 static void resume_tasks(jobq__flow_updater *updater, const jobq__round *round)
 {
     for (size_t i = 0; i < round->timer_count; i++)
@@ -482,6 +547,8 @@ static void resume_tasks(jobq__flow_updater *updater, const jobq__round *round)
             jobq__task_resume(updater, round->timers[i].subject);
 }
 
+/* Returns how many parents were woken because their child jobs have ended. Events for other queues
+ * go into `outbox`, and a log line about a problem goes into `warning`. */
 size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;

@@ -7,13 +7,16 @@ The outcome is how the attempt ended (done, failed, released and so on), and to 
 it to the store. Cleanups are the functions passed to job.defer(). After each stage, the worker
 rolls back database transactions that were left open (see _transactions.py).
 
-`core` is the C library's worker. Application code runs through core.call(), which returns (ok,
-result or exception). An interrupt is raised only inside such a call. It is JobTimeout, or JobStop
-if a shutdown or cancellation cannot wait for the job.
+`core` is the C library's worker. Application code runs through core.call(), or through
+runner.call(), which also awaits an async function. Both return (ok, result or exception). An
+interrupt is raised only inside such a call. It is JobTimeout, or JobStop if a shutdown or
+cancellation cannot wait for the job.
 
 A handler may use steps (steps.py), which are parts of it whose results are stored. A step can
-suspend the job, so that the handler ends now and runs again later. It can also have an undo, a
-function that reverses it if the job gives up: calls fail(), or does not catch a step's failure.
+suspend the job, so that the handler ends now and runs again later. A step can also have an undo,
+such as a refund for a charge. If the handler calls fail() or does not catch a step's failure, the
+job is suspended, and later runs replay the handler to reach each undo. Only then is the job dead
+(permanently failed).
 """
 from __future__ import annotations
 
@@ -103,6 +106,11 @@ def _is_raised_by_step(error: BaseException) -> bool:
     return isinstance(error, Suspended | StepError)
 
 
+def _is_caused_by_timeout(error: BaseException) -> bool:
+    """Searches the whole chain, because a library may wrap the timeout in its own exception."""
+    return any(isinstance(e, (JobTimeout, asyncio.CancelledError)) for e in exception_chain(error))
+
+
 def log_killed_attempt(event: Event) -> None:
     """Logs an attempt whose process died or was killed before it could log an exception.
 
@@ -123,6 +131,13 @@ class Attempt:
     """One attempt to run a job.
 
     `handler_index` is a position in the worker's list of handlers, or -1 if the job has none.
+
+    While the handler runs, these attributes of the job record what has happened:
+
+        _outcome    (outcome, delay_ms) after release(), fail() or delete(), otherwise None
+        _interrupt  the INTERRUPT_* that the job has received, or 0
+        _has_steps  whether this run uses steps, or an earlier run may have stored some
+        _run        the state of this run's steps, or None if it has not needed any
     """
 
     def __init__(
@@ -153,8 +168,10 @@ class Attempt:
         # SIGURG delivers interrupts, and an earlier job may have replaced its signal handler.
         if getsignal(signal.SIGURG) is not _core.interrupt:
             signal.signal(signal.SIGURG, _core.interrupt)
-        self.runner.awaited = False
+        self.runner.awaited = False  # the runner sets it if this job runs async code
 
+        # Capture the job's log. A worker's child process runs nothing else, so the records of all
+        # threads belong to the job. In any other process, only those of the current context do.
         worker._job_log.attach()
         if worker._is_child:
             _job_log.exclusive_job = self.job
@@ -170,11 +187,13 @@ class Attempt:
         else:
             _job_log.current_job.set(None)
 
-        if self.runner.cancelled:  # the interrupt only cancelled an asyncio task
+        # A process is normally replaced after an interrupt, which can leave any code half done.
+        # That is unnecessary if the interrupt only cancelled an asyncio task.
+        if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
         self.finished = True
-        if worker._on_attempt_end is not None:
+        if worker._on_attempt_end is not None:  # set by testing.JobTester
             worker._on_attempt_end(self)
         self.error = self.handler = None  # run finalizers before the job is settled
         worker._restore_directory()
@@ -233,13 +252,15 @@ class Attempt:
     def _end_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
         """Rolls back and reports the transactions that the previous stage has left open.
 
-        `last` means that no later stage could commit them. With `after_listeners`, the job is not
-        to blame for them.
+        A transaction that a database driver began implicitly stays open until the `last` call if
+        the job has succeeded, because a listener or cleanup may still commit it. `after_listeners`
+        means that a listener has left the transaction open, which must not fail the job.
         """
         for rollback in self._rollbacks(last, self.runner.awaited):
-            if connection := self.worker._handle_rollback_result(
+            connection = self.worker._handle_rollback_result(
                 rollback, *self.runner.call(rollback.run)
-            ):
+            )
+            if connection:  # its name, if the application had begun the transaction explicitly
                 self._handle_uncommitted(connection, left_by_job=not after_listeners)
 
     def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
@@ -254,7 +275,9 @@ class Attempt:
             record_error(self.job, self.error)
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
             self._log_failure(self.error)
-        elif not left_by_job or self.error is None:
+            return
+        is_explained_by_exception = left_by_job and self.error is not None
+        if not is_explained_by_exception:
             log_open_transaction(connection)
 
     # ---- outcome -----------------------------------------------------------------------------
@@ -267,11 +290,13 @@ class Attempt:
         """Makes the outcome final. A handler that swallowed an interrupt has not succeeded."""
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
+            # If a step or an undo has raised and so suspended the job, listeners get its exception.
             self.error = take_retried_error(self.job)
             if self.error is not None and has_failed_undo(self.job):
                 self._log_failure(self.error)
         elif self.job._interrupt and not self.explicit_outcome:
-            self.outcome = self.job._resolve_outcome(self.outcome)
+            self.outcome = self.job._resolve_outcome(self.outcome)  # timed out or stopped
+        # From now on the job has an outcome, which listeners and cleanups cannot change.
         self.job._outcome = self.outcome, self.delay_ms
 
     def _apply_explicit_outcome(self) -> bool:
@@ -298,14 +323,14 @@ class Attempt:
     def _log_ignored(self, error: BaseException) -> None:
         """Warns of an exception that a suspension overrides. The next run may raise it again."""
         others = error.split(Suspended)[1] if isinstance(error, BaseExceptionGroup) else error
-        if others is not None and not any(
-            isinstance(e, Suspended) for e in exception_chain(others)
-        ):
-            message = "Queue job %s %s is suspended, so its exception is ignored"
-            log.warning(message, self.job.name, self.job.id, exc_info=others)
+        if others is None or any(isinstance(e, Suspended) for e in exception_chain(others)):
+            return  # the exception is the suspension itself, or was caused by it
+        message = "Queue job %s %s is suspended, so its exception is ignored"
+        log.warning(message, self.job.name, self.job.id, exc_info=others)
 
     def _handle_exception(self, error: BaseException) -> None:
         kind, interrupt_error = self._received_interrupt()
+        # An async handler is interrupted by cancelling it. Report the JobTimeout or JobStop.
         if interrupt_error is not None and isinstance(error, asyncio.CancelledError):
             error = interrupt_error.with_traceback(error.__traceback__)
         self.error = error
@@ -332,9 +357,9 @@ class Attempt:
         """Sets the outcome for an exception. `kind` is the INTERRUPT_* received, or 0."""
         if isinstance(error, PayloadError) and error._argument_mismatch:
             self._set_outcome(_core.OUTCOME_UNDECODABLE)
-        elif kind == _core.INTERRUPT_TIMEOUT and self._caused_by_interrupt(error, JobTimeout):
+        elif kind == _core.INTERRUPT_TIMEOUT and _is_caused_by_timeout(error):
             self._set_outcome(_core.OUTCOME_TIMED_OUT)
-        elif kind == _core.INTERRUPT_STOP and self._caused_by_interrupt(error, JobStop):
+        elif kind == _core.INTERRUPT_STOP and isinstance(error, JobStop):
             self._set_outcome(_core.OUTCOME_STOPPED)
         elif not may_retry(self.job, error):
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
@@ -342,13 +367,6 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_FAILED, int(error.seconds * 1000 + 0.5))
         else:
             self._set_outcome(_core.OUTCOME_FAILED)
-
-    @staticmethod
-    def _caused_by_interrupt(error: BaseException, cls: type[BaseException]) -> bool:
-        """Returns whether the interrupt caused the error. A library may have wrapped a timeout."""
-        if cls is JobStop:
-            return isinstance(error, JobStop)
-        return any(isinstance(e, (cls, asyncio.CancelledError)) for e in exception_chain(error))
 
     def _store_result(self, result: Any) -> None:
         """Records the result. If that fails, the error is logged and the job is still done."""
@@ -364,7 +382,9 @@ class Attempt:
         self.exit_status = _process.exit_status(error)
         message = f"the handler called sys.exit({self.exit_status})"
         self._retire(message)
-        if not self._apply_explicit_outcome() and not self.job.is_suspended():
+        if self._apply_explicit_outcome():
+            return
+        if not self.job.is_suspended():
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
             record_error(self.job, error, message + detail)
             self._set_outcome(_core.OUTCOME_EXITED)
@@ -383,7 +403,11 @@ class Attempt:
         return False
 
     def _find_handler(self) -> bool:
-        """Selects the handler. If there is none, sets the outcome and returns False."""
+        """Selects the handler. If there is none, sets the outcome and returns False.
+
+        If no handler is registered for the job's name, the application's resolver may supply one.
+        with_branches() tracks the asyncio tasks in which a handler runs steps in parallel.
+        """
         worker = self.worker
         if self.handler_index >= 0:
             entry = worker._handlers[self.handler_index]
@@ -405,9 +429,7 @@ class Attempt:
     def _use_resolved(self, handler: Any) -> bool:
         """Passes the options of the resolver's handler to the library.
 
-        Returns whether the job may run now. It may not if the task has another version, or if the
-        worker scheduled the job before it knew these options. In the second case the worker
-        delivers the job again.
+        Returns whether the job may run now, and otherwise sets the outcome.
         """
         self.handler = as_handler(handler)
         if self.job._has_steps:
@@ -424,6 +446,9 @@ class Attempt:
             )
         if self.core.set_resolved_options(options):
             return True
+
+        # The worker did not know these options yet, and has delivered the job with its defaults,
+        # for example for the timeout. It will deliver the job again with the right ones.
         if concurrent:
             log.warning(
                 'task "%s" comes from a resolver, so each child runs one such job at a time; '
@@ -452,10 +477,11 @@ class Attempt:
             ok, value = self.core.call(self.handler, (self.job, self.job.payload))
         try:
             if value is not None and ok:
-                ok, value = self.runner.complete(value)
+                ok, value = self.runner.complete(value)  # awaits an async handler
             if self.job._run is not None and self._has_steps_to_finish():
                 self.runner.call(let_running_steps_finish, self.job)
-            self.worker._restore_signal_handlers()  # one could raise in the code that follows
+            # A signal handler that the job has installed could raise in the worker's own code.
+            self.worker._restore_signal_handlers()
             self._finish_handler(ok, value)
         finally:
             del value  # avoids a reference cycle through an exception's traceback
@@ -496,29 +522,34 @@ class Attempt:
         if failure is not None:
             self.error = failure
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
-            if failure.reason in REASONS_LOGGED_BY_ATTEMPT:
+            if failure.reason in REASONS_LOGGED_BY_ATTEMPT:  # FailureHookAttempt logs the others
                 self._log_failure(failure)
             return True
 
         if error is None:
             return False
         if job.is_suspended():
-            # On the way to an undo, steps raise their stored failures again. That needs no warning.
+            # A replay raises the stored failures of steps again. They are expected, so keep the
+            # caller from warning about them.
             return _is_raised_by_step(error) and job.is_undoing()
-        if job._outcome is not None or not isinstance(cause := ungrouped(error), StepError):
-            return False
+        if job._outcome is None and isinstance(cause := ungrouped(error), StepError):
+            return self._begin_undos(cause)
+        return False
 
-        # The handler has not caught the failure of a step, so any undos run before the job is dead.
-        record_error(job, cause)
-        job._give_up()
+    def _begin_undos(self, uncaught: StepError) -> bool:
+        """Records a step's failure. Returns whether the job was suspended to run its undos."""
+        job = self.job
+        record_error(job, uncaught)
+        job._give_up()  # tells the library to run any undos before the job becomes dead
         return job._run is not None and job._suspend_to_undo(_core.OUTCOME_NOT_RETRYABLE)
 
     def _should_check_undos(self, error: BaseException | None) -> bool:
         """Whether the handler got as far through its steps as it could.
 
-        check_undos() fails a job that has not reached a step that is to be undone. That would be
-        wrong after a run that was cut short, for example by a timeout, release() or an ordinary
-        exception, because the next run may reach the step.
+        Suppose that the step "charge" must be undone, but the replay ends without reaching it.
+        check_undos() concludes that the step was removed from the code, and fails the job. It must
+        therefore not be called if a timeout, release() or an ordinary exception has cut the run
+        short, because the next run may reach the step.
         """
         job = self.job
         if isinstance(error, SystemExit):
@@ -526,8 +557,10 @@ class Attempt:
         if job.is_suspended():
             return True
         if job._outcome is not None:
-            is_failed = job._outcome[0] == _core.OUTCOME_FAILED_BY_HANDLER
-            return job._outcome[0] == _core.OUTCOME_DONE or (is_failed and job.is_undoing())
+            outcome, _ = job._outcome
+            if outcome == _core.OUTCOME_FAILED_BY_HANDLER:
+                return job.is_undoing()  # the replay has reached the original call of fail()
+            return outcome == _core.OUTCOME_DONE  # delete(), as opposed to release()
         if job._interrupt:
             return False
         return error is None or (_is_raised_by_step(error) and job.is_undoing())
@@ -565,9 +598,10 @@ class Attempt:
         A synchronous middleware gets the final result, even from an async handler. An async
         middleware gets an awaitable, even from a synchronous handler.
         """
+        # With blocks_caller_loop, the running loop belongs to the code that called run_next().
         caller_is_async = is_loop_running() and not self.runner.blocks_caller_loop
         if not is_awaitable(result):
-            check_result(result)
+            check_result(result)  # rejects a generator
             return _as_awaitable(result) if caller_is_async else result
         if caller_is_async:
             self.call_next_coroutines += (await_result(result),)
@@ -578,7 +612,7 @@ class Attempt:
                 raise value
             return value
         finally:
-            del value
+            del value  # avoids a reference cycle through an exception's traceback
 
     def _fire_outcome_event(self) -> None:
         listeners, event = self._outcome_event()
@@ -656,8 +690,8 @@ class FailureHookAttempt(Attempt):
     def _run_handler(self) -> None:
         assert self.info is not None
         error = recorded_error(self.info)
-        # If an earlier try of the hook has raised, that try has already made the report. A crash
-        # does not count in `failures`, so the report, which it may have prevented, is repeated.
+        # Do not report the dead job again when the hook is retried after an exception. After a
+        # crash, `failures` is still 0, and the report is repeated in case it was never made.
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
         if self.failure_hook is not None and not self.job._interrupt:

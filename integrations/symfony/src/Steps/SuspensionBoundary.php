@@ -31,7 +31,11 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
  */
 final class SuspensionBoundary implements MiddlewareInterface
 {
-    /** @param StepMiddleware $current holds the state of the message that is being handled, for the service Steps */
+    /**
+     * @param StepMiddleware $current the state that this class shares with the service Steps. Its `envelope` is the
+     *     message that the worker has received. `innermost` is the message being handled now, which differs during a
+     *     nested dispatch. `inPlace` runs the steps of `innermost` if that message has no job to store them.
+     */
     public function __construct(private readonly StepMiddleware $current) {}
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
@@ -43,11 +47,10 @@ final class SuspensionBoundary implements MiddlewareInterface
         $outerSteps = $this->current->inPlace;
         $this->current->inPlace = null;
         try {
-            $isWorkersMessage = $stamp && $stamp === $this->current->envelope?->last(JobStamp::class);
-            // `handler` is set if a running handler has dispatched its own envelope again. $stack->next() takes
-            // handle_message off the stack, so the handlers are not called a second time below.
-            if ($isWorkersMessage && !$stamp->handler) {
-                $envelope = self::callHandlers($envelope, $stack->next(), $stamp);
+            if ($stamp && $this->isDispatchByWorker($stamp)) {
+                // This takes handle_message off the stack, so the handlers are not called a second time below.
+                $handleMessage = $stack->next();
+                $envelope = self::callHandlers($envelope, $handleMessage, $stamp);
             }
 
             return $this->callRemainingStack($envelope, $stack);
@@ -55,6 +58,14 @@ final class SuspensionBoundary implements MiddlewareInterface
             $this->current->innermost = $outer;
             $this->current->inPlace = $outerSteps;
         }
+    }
+
+    /** Returns false for a nested dispatch, even if a running handler dispatches its own envelope again. */
+    private function isDispatchByWorker(JobStamp $stamp): bool
+    {
+        $isHandlerRunning = $stamp->handler !== null;
+
+        return $stamp === $this->current->envelope?->last(JobStamp::class) && !$isHandlerRunning;
     }
 
     /**
@@ -82,6 +93,9 @@ final class SuspensionBoundary implements MiddlewareInterface
     /**
      * Calls each handler until it returns, throws or is suspended. Returns the envelope with their HandledStamps.
      *
+     * Only one handler of a message may use steps. While it runs, the stamp gets its name in `stepHandler`, and the
+     * exception of Steps::fail(), if it calls that method, in `failedWith`.
+     *
      * @throws HandlerFailedException with the errors of all handlers, as handle_message would
      */
     private static function callHandlers(
@@ -91,30 +105,21 @@ final class SuspensionBoundary implements MiddlewareInterface
     ): Envelope {
         $errors = [];
         do {
-            // HandlerTracker now gives handle_message one handler, and sets `handler` and `nextHandlers` on the stamp.
+            // This makes HandlerTracker give handle_message only the next handler. The tracker puts that handler into
+            // $stamp->handler, and the remaining ones into $stamp->nextHandlers.
             $stamp->takesOneHandler = true;
             try {
                 if ($stamp->job) {
                     $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
-                    $envelope = JobInternals::untilSuspended($stamp->job, $handle) ?? $envelope;
+                    $envelope = JobInternals::untilSuspended($stamp->job, $handle) ?? $envelope; // null if suspended
                 }
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
-                    // Two errors would recur in every retry: the stored final failure of a step, and a Secret that
-                    // cannot be decrypted.
-                    $isFinalStepError = $handler === $stamp->stepHandler && $error instanceof NotRetryable;
-                    if ($isFinalStepError || $error instanceof InvalidSecret) {
-                        $error = new UnrecoverableMessageHandlingException(
-                            $error->getMessage(),
-                            (int) $error->getCode(),
-                            $error,
-                        );
-                    }
-                    $errors[$handler] = $error;
+                    $errors[$handler] = self::preventFutileRetry($error, usesSteps: $handler === $stamp->stepHandler);
                 }
             }
-            // The error of Steps::fail() belongs to the handler that called it, even if that has run no step.
+            // A handler that calls Steps::fail() counts as the one that uses steps, even if it has run no step.
             if ($stamp->failedWith) {
                 $stamp->stepHandler ??= $stamp->handler?->getName();
             }
@@ -126,7 +131,22 @@ final class SuspensionBoundary implements MiddlewareInterface
     }
 
     /**
-     * If the handler has given up and has steps to undo, suspends the job and withholds the handler's error.
+     * Wraps an error that would recur in every retry, so that Messenger does not retry it: the stored final failure of
+     * a step, or a Secret that cannot be decrypted. Returns other errors unchanged.
+     */
+    private static function preventFutileRetry(\Throwable $error, bool $usesSteps): \Throwable
+    {
+        $isFinalStepError = $usesSteps && $error instanceof NotRetryable;
+        if ($isFinalStepError || $error instanceof InvalidSecret) {
+            return new UnrecoverableMessageHandlingException($error->getMessage(), (int) $error->getCode(), $error);
+        }
+
+        return $error;
+    }
+
+    /**
+     * If the handler has given up and has steps to undo, suspends the job and withholds the handler's error. Later
+     * runs perform the undos, and Messenger must not treat the message as failed until they have ended.
      *
      * @param array<\Throwable> $errors by handler
      * @return array<\Throwable> those that Messenger has to see in this run
@@ -135,6 +155,7 @@ final class SuspensionBoundary implements MiddlewareInterface
     {
         $handler = (string) $stamp->stepHandler;
         $error = $stamp->failedWith ?? ($errors[$handler] ?? null);
+        // preventFutileRetry() has wrapped the uncaught failure of a step.
         $cause = $error instanceof UnrecoverableMessageHandlingException ? $error->getPrevious() : null;
         $hasGivenUp = $stamp->failedWith || $cause instanceof StepException;
         if (!$error || !$hasGivenUp) {
