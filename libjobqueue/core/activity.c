@@ -7,10 +7,14 @@
  *  - Counters for each job name and ten-minute period: outcomes, run time, CPU time and memory.
  *  - The backlog (the number of waiting and reserved jobs), sampled about once a minute.
  *
- * The first two are buffered until the next flush. A flush may also trim the log, which means
- * deleting a queue's oldest entries. Each entry has a weight, which is what it counts towards that
- * size limit. The entries that this file builds have the weight 1, or 0 while there is nothing to
- * write.
+ * The first two are buffered until the next flush.
+ *
+ * An entry of the log (jobq_activity) is identified by its kind, queue, time and label, which here
+ * is the job name. It holds counters (`sums`) and a maximum (`peak`). When several workers write
+ * the same entry, the store adds the sums and keeps the greatest peak.
+ *
+ * Entries are deleted in two ways: they "expire" with age, and a queue is "trimmed" to a maximum
+ * total `weight`. Every entry that this file builds is written with the weight 1.
  */
 #include "core/activity.h"
 
@@ -35,9 +39,9 @@ enum {
     /* One entry for each job name, and one for "all other names", in each retained period. */
     MAX_NAME_ENTRIES =
         (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
-    /* A process trims a queue when it first writes to it. With very many queues, that could cost a
-     * trim for almost every job. Beyond this number of queues, the first trim therefore waits for a
-     * random number of attempts. */
+    /* A process trims a queue when it first writes to it. With a queue per customer, almost every
+     * job could be the first of its queue and cost a trim. Only the first 16 queues are therefore
+     * trimmed at once. Each further one waits for a random number of job attempts, below 200. */
     PROMPTLY_TRIMMED_QUEUES = 16,
     FIRST_TRIM_MAX_ATTEMPTS = 200,
     /* The delay before the first backlog sample, which spares short-lived processes the cost. */
@@ -53,7 +57,8 @@ static const int64_t max_entries[] = {
 
 /* The unwritten statistics of one job name. */
 typedef struct {
-    jobq_activity attempts, usage; /* of the kinds JOBQ__ACTIVITY_NAME and JOBQ__ACTIVITY_USAGE */
+    jobq_activity attempts; /* JOBQ__ACTIVITY_NAME: outcomes and run time; peak = longest run */
+    jobq_activity usage;    /* JOBQ__ACTIVITY_USAGE: CPU time; peak = most memory */
     /* The latest failure, if any. `failure` is the job's id, a NUL byte and the error's class. */
     int64_t failed_at_ms;
     size_t failure_size;
@@ -88,9 +93,11 @@ struct jobq__queue_activity {
 /* ---- summaries ------------------------------------------------------------------------------- */
 
 /* Returns the encoded header for a summary, or a NULL slice if it is too large or memory runs out.
- * `bytes` is the encoding of `header`. The job's context (a map of strings such as trace ids) is
- * the application's data and must not outlive the job. Only those keys are kept by which the
- * summary is found when a person's data is erased (job/origin.h). */
+ * `bytes` is the encoding of `header`.
+ *
+ * The header includes the job's context, a map of the application's strings, which must not outlive
+ * the job. It is removed, except for the keys that `jobqueue forget` needs to find the summary when
+ * it erases a person's data (job/origin.h). */
 static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
                                 jobq_slice bytes)
 {
@@ -202,6 +209,12 @@ static jobq__queue_activity *find_or_add_queue(jobq__activity *activity, jobq_sl
     return queue;
 }
 
+/* An entry gets its weight when the first attempt is counted, and loses it in reset_name. */
+static bool has_unwritten_counts(const jobq_activity *entry)
+{
+    return entry->weight > 0;
+}
+
 static void reset_name(name_entries *entries, jobq_slice queue, jobq_slice name)
 {
     entries->attempts = entries->usage = (jobq_activity){
@@ -244,8 +257,17 @@ static void count_failure(name_entries *name, const jobq__ended_attempt *attempt
     name->attempts.sums[JOBQ__SUM_FAILED]++;
 }
 
-/* Adds an attempt to the counters of its job name. An entry's `peak` is a maximum: of the run time
- * in `attempts`, and of the memory in `usage`. */
+static void count_usage(jobq_activity *entry, const jobq_usage *usage, int64_t period_start_ms)
+{
+    entry->at_ms = period_start_ms;
+    entry->weight = 1;
+    entry->sums[JOBQ__SUM_MEASURED]++;
+    entry->sums[JOBQ__SUM_CPU_US] += usage->cpu_us;
+    if (entry->peak < usage->peak_kb)
+        entry->peak = usage->peak_kb;
+}
+
+/* Adds an attempt to the counters of its job name. */
 static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
                           bool is_done, bool is_failure)
 {
@@ -254,7 +276,7 @@ static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt
 
     if (!entry)
         return;
-    if (entry->weight == 0) /* the first attempt since the last flush */
+    if (!has_unwritten_counts(entry)) /* the first attempt since the last flush */
         entry->at_ms = attempt->ended_at_ms / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
     entry->weight = 1;
     entry->sums[JOBQ__SUM_DONE] += is_done;
@@ -268,14 +290,8 @@ static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt
     if (entry->peak < attempt->run_us)
         entry->peak = attempt->run_us;
 
-    if (attempt->usage.cpu_us <= 0) /* not measured */
-        return;
-    entries->usage.at_ms = entry->at_ms;
-    entries->usage.weight = 1;
-    entries->usage.sums[JOBQ__SUM_MEASURED]++;
-    entries->usage.sums[JOBQ__SUM_CPU_US] += attempt->usage.cpu_us;
-    if (entries->usage.peak < attempt->usage.peak_kb)
-        entries->usage.peak = attempt->usage.peak_kb;
+    if (attempt->usage.cpu_us > 0) /* it was measured */
+        count_usage(&entries->usage, &attempt->usage, entry->at_ms);
 }
 
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
@@ -309,6 +325,15 @@ static void collect_failure(const name_entries *name, jobq__buf *out)
     jobq__buf_add(out, &entry, sizeof(entry));
 }
 
+/* Appends the entry if there is anything to write, and counts it towards the queue's next trim. */
+static void collect_counts(jobq__queue_activity *queue, const jobq_activity *entry, jobq__buf *out)
+{
+    if (!has_unwritten_counts(entry))
+        return;
+    jobq__buf_add(out, entry, sizeof(*entry));
+    queue->entries_until_trim[entry->kind]--;
+}
+
 /* Appends the queue's unwritten entries, which borrow its memory, to the array in `out`. */
 static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
 {
@@ -316,14 +341,10 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
     for (size_t i = 0; i < queue->name_count; i++) {
         const name_entries *name = &queue->names[i];
 
-        if (name->attempts.weight > 0)
-            jobq__buf_add(out, &name->attempts, sizeof(jobq_activity));
-        if (name->usage.weight > 0)
-            jobq__buf_add(out, &name->usage, sizeof(jobq_activity));
+        collect_counts(queue, &name->attempts, out);
+        collect_counts(queue, &name->usage, out);
         if (name->attempts.sums[JOBQ__SUM_FAILED] > 0)
             collect_failure(name, out);
-        queue->entries_until_trim[JOBQ__ACTIVITY_NAME] -= name->attempts.weight;
-        queue->entries_until_trim[JOBQ__ACTIVITY_USAGE] -= name->usage.weight;
     }
 }
 
@@ -332,16 +353,16 @@ static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
     jobq_activity_range range = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
 
-    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS)
+    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS) /* for the summaries */
         range.from_ms = jobq__history_start_ms(now_ms);
     else if (kind == JOBQ__ACTIVITY_FAILURE)
         range.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
     return jobq__store_trim_activity(store, &range);
 }
 
-/* Deletes the queue's oldest summaries and per-name entries if they exceed their limits. Trimming
- * the latter reads all of them. A process therefore does it after its first write, and then only
- * when it has written another tenth of the limit. */
+/* Deletes the queue's oldest summaries and per-name entries if they exceed their limits. To trim
+ * per-name entries, the store must read them all. A process therefore trims them after its first
+ * write, and then each time that it has written another tenth of max_entries. */
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
 {
     int rc = jobq__history_trim(&queue->history, store, queue->name, now_ms);
@@ -379,8 +400,10 @@ static void reset_queues(jobq__activity *activity)
     activity->period = period;
     for (size_t i = 0; i < activity->count; i++) {
         jobq__queue_activity *queue = activity->queues[i];
+        /* No job ended in the whole period, and the worker has stopped sampling the backlog. */
+        const bool is_unused = queue->name_count == 0 && queue->sample_due_ms < unused_before_ms;
 
-        if (is_new_period && queue->name_count == 0 && queue->sample_due_ms < unused_before_ms) {
+        if (is_new_period && is_unused) {
             free_queue(queue);
             continue;
         }
@@ -412,7 +435,7 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
     /* Delete expired entries at the first flush of each period. Backlog sampling does so too, but a
      * process that ends within seconds takes no sample. */
     if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
-        for (size_t i = 0; i < sizeof(expiring_kinds) && rc == 0; i++)
+        for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(expiring_kinds) && rc == 0; i++)
             rc = delete_expired(store, expiring_kinds[i], activity->now_ms);
     reset_queues(activity);
     return rc;
@@ -431,8 +454,9 @@ void jobq__activity_free(jobq__activity *activity)
 
 /* ---- backlog --------------------------------------------------------------------------------- */
 
-/* Starts a new sample. Sets is_counting, unless the store fails or another worker has already
- * stored this minute's backlog. In the latter case, the sample takes that worker's total. */
+/* Starts a new sample by reading the newest one in the log. If another worker has already stored
+ * this minute's backlog, its total is reused. Otherwise this sets is_counting, and continue_sample
+ * counts the jobs page by page. After a store error, the sample is skipped. */
 static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice queue,
                          int64_t mono_ms)
 {
@@ -447,9 +471,13 @@ static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice 
     minute_ms = sample->store_ms / MINUTE_MS * MINUTE_MS;
     range.from_ms = minute_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
     if (jobq__store_read_activity(store, &range) == 0) {
-        sample->was_empty = range.entries && range.entries->peak == 0;
-        sample->is_counting = !range.entries || range.entries->at_ms != minute_ms;
-        sample->count.total = sample->is_counting ? 0 : range.entries->peak;
+        const jobq_activity *newest = range.entries;
+
+        sample->was_empty = newest && newest->peak == 0;
+        if (newest && newest->at_ms == minute_ms)
+            sample->count.total = newest->peak;
+        else
+            sample->is_counting = true;
     }
     jobq__batch_free(&batch);
 }
@@ -478,11 +506,13 @@ static void write_sample_and_expire(jobq__store *store, const jobq__queue_activi
         rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
 }
 
-/* Counts the next page of jobs, and stores the sample after the last page. If this call is late, as
- * in a worker that was busy with a long job, it counts further pages for 1/200 of the delay. */
+/* Counts the next page of jobs, and stores the sample after the last page. A worker with long jobs
+ * gets here rarely, and would take too long to finish at one page per call. A late call therefore
+ * counts for 1/200 of its delay: for example, for 300 ms after a job that took a minute. */
 static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int64_t mono_ms)
 {
-    const int64_t late_ms = mono_ms > queue->sample.started_ms ? mono_ms - queue->sample_due_ms : 0;
+    const bool began_in_earlier_call = mono_ms > queue->sample.started_ms;
+    const int64_t late_ms = began_in_earlier_call ? mono_ms - queue->sample_due_ms : 0;
     const int64_t end_ms = jobq__clock_mono_ms() + late_ms / SAMPLE_BUDGET_DIVISOR;
     int rc;
 

@@ -8,6 +8,9 @@
  * "attachments". A step can have an "undo", a function that compensates it, such as the refund of a
  * charge. A job with such steps must not simply become dead: a worker first runs its undos
  * (steps/request_undo.h). A job without attachments has no steps, and therefore nothing to undo.
+ *
+ * Cancelling thus has two stages: read the job to see whether it has steps, and then change it. The
+ * job is not locked in between, so a worker may run it meanwhile.
  */
 #include "orchestration/cancel.h"
 
@@ -39,6 +42,7 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
     params->skip_with_attachments = !record->has_attachments;
     params->reason = JOBQ__REASON_CANCELLED;
     params->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
+    /* The failure hook is a new job that runs the application's `failed` callback. */
     params->failure_hook = jobq__failure_hook_build(arena, &dead_job);
     return params->id.p && params->failure_hook ? 0 : jobq__error_nomem();
 }
@@ -71,24 +75,17 @@ int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n
     return rc;
 }
 
-/* Reads the job params->id into `batch`, and completes `params` from it. Returns 0 or an error
- * code, which is JOBQ_ENOTFOUND for an unknown id or an internal job. */
-static int load_and_prepare(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
-                            jobq_batch *batch, jobq_cancel_params *params)
+/* Reads the job into `batch`. Returns 0 or an error code, which is JOBQ_ENOTFOUND for an unknown id
+ * or for one of the library's internal jobs. */
+static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *batch)
 {
-    const int rc = jobq__store_find(store, queue, params->id, batch);
-    const jobq_record *record = batch->first;
+    const int rc = jobq__store_find(store, queue, id, batch);
 
     if (rc < 0)
         return rc;
-    if (!record || jobq__queue_is_internal(record->queue))
+    if (!batch->first || jobq__queue_is_internal(batch->first->queue))
         return JOBQ_ENOTFOUND;
-    /* With skip_locked, the store answers alike for a locked job and for one that has ended. Ruling
-     * out the latter here lets try_cancel tell them apart. */
-    if (params->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
-        return JOBQ_ENOTFOUND;
-    params->deletes &= !jobq__job_was_attempted(&record->counters);
-    return jobq__cancel_prepare(record, keep_dead_ms, &batch->arena, params);
+    return 0;
 }
 
 jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
@@ -101,34 +98,62 @@ jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
     return job;
 }
 
-/* Reads the job and cancels it. Returns JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if a worker must first
- * stop or undo the job, or an error code. */
+/* Makes a worker undo the job's steps if that is needed, and otherwise cancels it directly. */
+static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_cancel_params *params)
+{
+    const int undo = jobq__cancel_by_undoing(store, record, params->hard, params->skip_locked);
+    int rc;
+
+    if (undo < 0)
+        return undo;
+    if (undo == JOBQ__UNDO_REQUESTED || undo == JOBQ__UNDO_IN_PROGRESS)
+        return JOBQ_CANCEL_PENDING;
+
+    rc = jobq__cancel_prepared(store, params, 1);
+    if (rc < 0)
+        return rc;
+    if (params->result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
+        return params->skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
+    if (params->result == JOBQ_EEXISTS) /* the store's code for a job that is running */
+        return JOBQ_CANCEL_PENDING;
+    return JOBQ_CANCELLED;
+}
+
+static bool has_ended(const jobq_record *record)
+{
+    return record->state == JOBQ_DONE || record->state == JOBQ_DEAD;
+}
+
+/* Reads the job params.id and cancels it. The caller may set these options in `params`:
+ *
+ * - hard: interrupt a running handler.
+ * - deletes: delete a job that was never attempted, instead of making it dead.
+ * - skip_locked: return JOBQ_EBUSY instead of waiting for another transaction's lock on the job.
+ *
+ * Returns JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if a worker must first stop or undo the job, or an
+ * error code. */
 static int try_cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params params,
                       int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
     jobq_batch batch = {0};
-    int undo_result = JOBQ__UNDO_NOT_NEEDED;
-    int rc = load_and_prepare(store, queue, keep_dead_ms, &batch, &params);
+    int rc = find_job(store, queue, params.id, &batch);
+    const jobq_record *record = batch.first;
 
+    /* With skip_locked, the store answers "not found" both for a locked job and for an ended one.
+     * Ended jobs stop here, so that undo_or_cancel does not report them as locked. */
+    if (rc == 0 && params.skip_locked && has_ended(record))
+        rc = JOBQ_ENOTFOUND;
     if (rc == 0) {
-        *job_out = jobq__cancelled_job_of(batch.first);
-        undo_result = jobq__cancel_by_undoing(store, batch.first, params.hard, params.skip_locked);
-        if (undo_result < 0)
-            rc = undo_result;
-        else if (undo_result == JOBQ__UNDO_NOT_NEEDED)
-            rc = jobq__cancel_prepared(store, &params, 1);
+        if (jobq__job_was_attempted(&record->counters))
+            params.deletes = false;
+        rc = jobq__cancel_prepare(record, keep_dead_ms, &batch.arena, &params);
+    }
+    if (rc == 0) {
+        *job_out = jobq__cancelled_job_of(record);
+        rc = undo_or_cancel(store, record, &params);
     }
     jobq__batch_free(&batch);
-
-    if (rc < 0)
-        return rc;
-    if (undo_result == JOBQ__UNDO_REQUESTED || undo_result == JOBQ__UNDO_IN_PROGRESS)
-        return JOBQ_CANCEL_PENDING;
-    if (params.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
-        return params.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
-    if (params.result == JOBQ_EEXISTS) /* the store's code for a job that is running */
-        return JOBQ_CANCEL_PENDING;
-    return JOBQ_CANCELLED;
+    return rc;
 }
 
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,

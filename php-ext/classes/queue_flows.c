@@ -14,53 +14,70 @@ typedef struct {
     php_jobq_queue *queue;
     jobq_flow_kind kind;
     jobq_flow *flow;
-    jobq_message *message; /* not the queue's own, because a generator may push jobs meanwhile */
+    /* The buffer in which each member is built. Queue::push() has a different one, because the
+     * members may come from a generator that itself pushes jobs. */
+    jobq_message *message;
 } flow_builder;
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-/* Appends the key to a list of strings. */
-static void collect_key(zval *keys, zval *value, const char *argument)
+/* Appends the key `value` to the array `keys` as a string, or throws if it is invalid. */
+static void collect_dependency(void *keys, zval *position, zval *value)
 {
     zend_string *key = NULL;
-    if (php_jobq_member_key(value, argument, &key) == SUCCESS) {
+    (void)position;
+    if (php_jobq_member_key(value, "after", &key) == SUCCESS) {
         add_next_index_str(keys, key);
     }
 }
 
-static void collect_dependency(void *keys, zval *position, zval *value)
+/* `after` is one key or an array of keys. */
+static void collect_dependencies(zval *keys, zval *after)
 {
-    (void)position;
-    collect_key(keys, value, "after");
+    if (Z_TYPE_P(after) == IS_ARRAY) {
+        php_jobq_each(after, collect_dependency, keys);
+    } else {
+        collect_dependency(keys, /* position */ NULL, after);
+    }
 }
 
-static void add_graph_member(flow_builder *builder, zval *key, zval *item)
+static void add_with_dependencies(flow_builder *builder, const zend_string *key, zval *job,
+                                  zval *dependencies)
 {
-    zval keys, job; /* `keys` has the member's own key, followed by those of its dependencies */
-    php_jobq_names strings;
+    php_jobq_names after;
+    if (php_jobq_message_fill_item(builder->message, job) == SUCCESS &&
+        php_jobq_strings_read(&after, Z_ARRVAL_P(dependencies), "after") == SUCCESS) {
+        php_jobq_check(jobq_flow_add(builder->flow, builder->message, ZSTR_VAL(key), after.names,
+                                     after.count));
+        php_jobq_names_free(&after);
+    }
+}
+
+/* Splits the item into its 'after' element and the rest, which is an ordinary job. */
+static void add_graph_member(flow_builder *builder, zval *key_value, zval *item)
+{
+    zend_string *key = NULL;
+    if (php_jobq_member_key(key_value, "jobs", &key) == FAILURE) {
+        return;
+    }
+
+    zval dependencies, job;
     zval *after = Z_TYPE_P(item) == IS_ARRAY
                       ? zend_hash_str_find_deref(Z_ARRVAL_P(item), ZEND_STRL("after"))
                       : NULL;
-    array_init(&keys);
+    array_init(&dependencies);
     ZVAL_COPY(&job, item);
-    collect_key(&keys, key, "jobs");
     if (after && !EG(exception)) {
-        SEPARATE_ARRAY(&job);
-        zend_hash_str_del(Z_ARRVAL(job), ZEND_STRL("after")); /* it is not a push option */
-        if (Z_TYPE_P(after) == IS_ARRAY) {
-            php_jobq_each(after, collect_dependency, &keys);
-        } else {
-            collect_key(&keys, after, "after");
-        }
+        SEPARATE_ARRAY(&job); /* copy on write: the caller's array must not change */
+        zend_hash_str_del(Z_ARRVAL(job), ZEND_STRL("after"));
+        collect_dependencies(&dependencies, after);
     }
-    if (!EG(exception) && php_jobq_message_fill_item(builder->message, &job) == SUCCESS &&
-        php_jobq_strings_read(&strings, Z_ARRVAL(keys), "after") == SUCCESS) {
-        php_jobq_check(jobq_flow_add(builder->flow, builder->message, strings.names[0],
-                                     strings.names + 1, strings.count - 1));
-        php_jobq_names_free(&strings);
+    if (!EG(exception)) {
+        add_with_dependencies(builder, key, &job, &dependencies);
     }
     zval_ptr_dtor(&job);
-    zval_ptr_dtor(&keys);
+    zval_ptr_dtor(&dependencies);
+    zend_string_release(key);
 }
 
 static void add_member(void *state, zval *key, zval *item)
@@ -72,7 +89,8 @@ static void add_member(void *state, zval *key, zval *item)
     } else if (php_jobq_message_fill_item(builder->message, item) == SUCCESS) {
         php_jobq_check(jobq_flow_add(builder->flow, builder->message, NULL, NULL, 0));
     }
-    /* A large batch is stored in chunks before the commit, so job.pushed may be due already. */
+    /* A large batch is stored in chunks before the commit. If this member has completed a chunk,
+     * fire the event job.pushed for the chunk's jobs. */
     php_jobq_fire_stored_members(builder->queue, builder->flow);
 }
 
@@ -130,7 +148,9 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
                                  zend_zval_type_name(jobs));
         RETURN_THROWS();
     }
-    /* In an application's tests, a helper imitates the transaction of using($pdo). */
+    /* A "view" is the result of $queue->using($pdo), which pushes inside that connection's
+     * transaction. An application's tests use a memory store, which cannot join the transaction, so
+     * the call goes to Testing\MemoryTransactions instead. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

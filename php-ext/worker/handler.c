@@ -90,6 +90,13 @@ static zend_class_entry *class_of(zval *handler)
     return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
 }
 
+static bool is_instance_of(const zval *object, zend_string *class_name)
+{
+    const zend_class_entry *ce =
+        zend_lookup_class_ex(class_name, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    return ce && instanceof_function(Z_OBJCE_P(object), ce);
+}
+
 /* Returns whether a resolver's result may run. A careless resolver would let the sender of a job
  * run any code by naming it. These results are therefore rejected, unless they are job classes:
  *
@@ -103,26 +110,34 @@ static bool is_safe_to_run(zval *handler, zend_string *job_name)
     if (php_jobq_is_job_class(class_of(handler))) {
         return true;
     }
-    if (!receiver || Z_TYPE_P(receiver) != IS_OBJECT) {
-        return !receiver ||
-               Z_TYPE_P(receiver) != IS_STRING; /* other types fail when they are built */
+    if (receiver && Z_TYPE_P(receiver) == IS_STRING) {
+        return false;
     }
-    const zend_class_entry *named =
-        zend_lookup_class_ex(job_name, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
-    return !named || Z_OBJCE_P(receiver) == zend_ce_closure ||
-           !instanceof_function(Z_OBJCE_P(receiver), named);
+    if (receiver && Z_TYPE_P(receiver) == IS_OBJECT) {
+        return Z_OBJCE_P(receiver) == zend_ce_closure || !is_instance_of(receiver, job_name);
+    }
+    return true; /* null means "no handler", and php_jobq_handler_build rejects other values */
 }
 
-/* Passes the #[AsJob] options of the resolver's handler to the library, and sets `has_handler` if
- * the job may run now. */
-static void apply_resolved_options(php_jobq_attempt *attempt)
+/* Whether the job was pushed with the payload version that its class declares. The version is not
+ * checked when the worker runs the `failed` callback of a dead job. */
+static bool supports_version(php_jobq_attempt *attempt, php_jobq_as_job *attribute)
+{
+    if (jobq_worker_dead_job(attempt->worker->worker)) {
+        return true;
+    }
+    return Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)) ==
+           jobq_job_get(attempt->job, JOBQ_JOB_VERSION);
+}
+
+/* Prepares the attempt for a handler that came from the resolver. The C library has not seen that
+ * handler's #[AsJob] options, so they are passed to it now. Reports like php_jobq_handler_find. */
+static void prepare_resolved_handler(php_jobq_attempt *attempt)
 {
     jobq_worker *worker = attempt->worker->worker;
     zend_class_entry *ce = class_of(&attempt->given_handler);
     php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
-    const bool is_failure_hook = jobq_worker_dead_job(worker) != NULL;
-    if (attribute && !is_failure_hook &&
-        Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)) != jobq_job_get(attempt->job, JOBQ_JOB_VERSION)) {
+    if (attribute && !supports_version(attempt, attribute)) {
         attempt->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return;
     }
@@ -148,8 +163,9 @@ static void apply_resolved_options(php_jobq_attempt *attempt)
     attempt->job_class = attribute && Z_TYPE(attempt->given_handler) == IS_STRING ? ce : NULL;
 }
 
-/* Looks for the handler of the attempt `argument`, first among the registered ones. Sets
- * `has_handler` if it may run. Otherwise it throws, or sets the attempt's outcome to the reason. */
+/* Looks for a registered handler, and then asks the resolver. If the job may run now, this sets the
+ * attempt's `given_handler` and `has_handler`. Otherwise it throws, or sets `outcome` to the
+ * reason. */
 void php_jobq_handler_find(void *argument)
 {
     php_jobq_attempt *attempt = argument;
@@ -177,7 +193,7 @@ void php_jobq_handler_find(void *argument)
         return;
     }
     if (Z_TYPE(attempt->given_handler) != IS_NULL) {
-        apply_resolved_options(attempt);
+        prepare_resolved_handler(attempt);
         return;
     }
     attempt->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
@@ -204,6 +220,7 @@ static zend_result callable_of(zval *object, zval *out)
 static zend_result instantiate_by_name(php_jobq_attempt *attempt, zval *out)
 {
     zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->given_handler));
+    /* Only the resolver can supply constructor arguments. */
     const bool required = ce && ce->constructor && ce->constructor->common.required_num_args > 0;
     ZVAL_UNDEF(out);
     if (EG(exception) || php_jobq_resolve_service(attempt->worker, Z_STR(attempt->given_handler),

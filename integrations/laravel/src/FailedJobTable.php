@@ -16,8 +16,8 @@ use JobQueue\ActionIncomplete;
  * A failed job is both a row in failed_jobs and a "dead" job in the store, which has its history and steps. Deleting
  * the row deletes the dead job, and a retried job deletes its row before it runs.
  *
- * The store refuses to delete a job with pending undos, that is, with steps that it may still have to reverse. Such a
- * job also keeps its row, and the deletion throws ActionIncomplete.
+ * The store refuses to delete a job with "pending undos": steps that may still have to be reversed, such as a charge
+ * that needs a refund. Such a job also keeps its row, and the deletion throws ActionIncomplete.
  *
  * @internal
  */
@@ -61,29 +61,47 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     /** Calls $deleteRows, deletes the dead jobs of the rows that are gone afterwards, and returns the call's result. */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
-        $deadIdsByConnection = [];
-        $rows = $this->getTable()->select('id', 'uuid', 'connection', 'payload')->lazyById(self::PAGE_SIZE);
-        foreach ($rows as $row) {
-            $deadId = self::deadIdOf($row);
-            if ($deadId) {
-                $deadIdsByConnection[$row->connection][$row->uuid] = $deadId;
-            }
-        }
+        $deadIdsByConnection = $this->deadIdsByConnection();
 
         // Laravel's flush() and prune() cannot skip rows, so those that must stay are read first and inserted again.
         $rowsToKeep = $this->rowsWithPendingUndos($deadIdsByConnection);
         $result = $deleteRows();
-        $remaining = $deadIdsByConnection ? array_flip($this->ids()) : [];
-        foreach (array_diff_key($rowsToKeep, $remaining) as $deletedRow) {
-            $this->getTable()->insert(Arr::except((array) $deletedRow, 'id'));
-        }
+        $untouchedUuids = $deadIdsByConnection ? array_flip($this->ids()) : [];
+        $this->restoreRows(array_diff_key($rowsToKeep, $untouchedUuids));
 
+        // This includes the jobs of the restored rows, so that the store's refusal tells the user why they remain.
         $refusals = [];
         foreach ($deadIdsByConnection as $connection => $deadIds) {
-            $refusals += $this->forgetDead((string) $connection, array_diff_key($deadIds, $remaining));
+            $deadIdsOfDeletedRows = array_diff_key($deadIds, $untouchedUuids);
+            $refusals += $this->forgetDead((string) $connection, $deadIdsOfDeletedRows);
+        }
+        if ($refusals) {
+            throw reset($refusals);
         }
 
-        return $refusals ? throw reset($refusals) : $result;
+        return $result;
+    }
+
+    /** @return array<array<string>> for the whole table: [connection => [uuid of a row => id of its dead job]] */
+    private function deadIdsByConnection(): array
+    {
+        $deadIds = [];
+        $rows = $this->getTable()->select('id', 'uuid', 'connection', 'payload')->lazyById(self::PAGE_SIZE);
+        foreach ($rows as $row) {
+            $deadId = self::deadIdOf($row);
+            if ($deadId) {
+                $deadIds[$row->connection][$row->uuid] = $deadId;
+            }
+        }
+
+        return $deadIds;
+    }
+
+    private function restoreRows(array $rows): void
+    {
+        foreach ($rows as $row) {
+            $this->getTable()->insert(Arr::except((array) $row, 'id'));
+        }
     }
 
     /**
@@ -96,7 +114,8 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     {
         $rows = [];
         foreach ($deadIdsByConnection as $connection => $deadIds) {
-            foreach (array_keys($this->forgetDead((string) $connection, $deadIds, dryRun: true)) as $uuid) {
+            $refusals = $this->forgetDead((string) $connection, $deadIds, dryRun: true);
+            foreach (array_keys($refusals) as $uuid) {
                 $rows[$uuid] = $this->getTable()->where('uuid', $uuid)->first();
             }
         }

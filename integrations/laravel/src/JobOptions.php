@@ -27,8 +27,9 @@ use JobQueue\Laravel\Attributes\Unique;
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
  * priority, group, tags, and the attributes Unique and Debounce. Queue adds them to the payload at each dispatch.
  *
- * The later jobs of a chain or batch also inherit tags from the job that dispatches them, and a reference to it, their
- * "origin". With these, `jobqueue forget` finds all jobs that derive from one person's data (see Eraser).
+ * Jobs also inherit options. In the chain [ExportUser, SendArchive], suppose that the first has the tag User:42. When
+ * it dispatches the second, that job inherits the tag and an "origin", a reference to the first. The command
+ * `jobqueue forget`, which erases one person's data, thus finds both (see Eraser).
  *
  * @internal
  */
@@ -46,7 +47,10 @@ final class JobOptions
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
-    /** @var array<string, mixed> see inheriting() */
+    /**
+     * @var array<string, mixed> the argument of the inheriting() call in progress, or empty. It is static because
+     *     Laravel's dispatch code, which runs between that call and this constructor, cannot pass it along.
+     */
     private static array $inheritance = [];
 
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
@@ -55,7 +59,7 @@ final class JobOptions
     /** @var list<mixed> what is passed to methods such as tags(): the event for a listener, and otherwise nothing */
     private readonly array $methodArguments;
 
-    /** @var array<string, mixed> $inheritance if it applies to this job */
+    /** @var array<string, mixed> what this job inherits, with the keys that inheriting() describes */
     private readonly array $inherited;
 
     public function __construct(private readonly object $job, private readonly Store $store)
@@ -68,8 +72,15 @@ final class JobOptions
             default => $job,
         };
         $this->methodArguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
-        $batchId = self::$inheritance['batchId'] ?? null;
-        $this->inherited = $batchId === null || $batchId === ($job->batchId ?? null) ? self::$inheritance : [];
+        $this->inherited = self::inheritanceFor($job);
+    }
+
+    private static function inheritanceFor(object $job): array
+    {
+        $onlyForBatch = self::$inheritance['batchId'] ?? null;
+        $applies = $onlyForBatch === null || $onlyForBatch === ($job->batchId ?? null);
+
+        return $applies ? self::$inheritance : [];
     }
 
     /**
@@ -97,8 +108,7 @@ final class JobOptions
     }
 
     /**
-     * Calls $dispatch, whose jobs inherit these tags and this origin. They must be in Laravel's payload, and not only
-     * in the store, to reach a row in failed_jobs and the rest of a chain.
+     * Calls $dispatch. Each job that is dispatched during the call inherits the given tags and origin.
      *
      * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array, batchId?: string} $inheritance
      *     `afterBatch` becomes CHAIN_FIELD. With `batchId`, only the jobs of that batch inherit.
@@ -115,8 +125,11 @@ final class JobOptions
     }
 
     /**
-     * Returns the metadata that `jobqueue forget` needs. "$eraser" tells it that Laravel must examine the job, because
-     * it has a chain, batch or lock. "$container" marks a job that only dispatches the jobs inside it.
+     * Returns the metadata that `jobqueue forget` needs. The "$" is part of each key:
+     *
+     * - $origin: the job from which this one derives.
+     * - $eraser: Laravel must take part in erasing the job, because the job has a chain, batch or unique lock.
+     * - $container: the job only dispatches the jobs inside it.
      *
      * @return array<string, string> see "Reserved context entries" in doc/reference/payload.md
      */
@@ -233,22 +246,32 @@ final class JobOptions
     private function tags(): array
     {
         $events = array_filter($this->methodArguments, is_object(...));
+        $tags = $this->applicationTags($events);
+        $own = self::storableTags([$this->batchTag(), ...$tags ?: $this->models($events)]);
+
+        return $this->inherited ? $this->withInheritedTags($own) : $own;
+    }
+
+    /** Returns the tag by which the store and the dashboard link a job to its batch, or "" outside a batch. */
+    private function batchTag(): string
+    {
+        $isBatchable = method_exists($this->job, 'withBatchId');
+        $batchId = $isBatchable ? $this->job->batchId ?? null : null;
+
+        return $batchId ? "batch:$batchId" : '';
+    }
+
+    /** Calls tags() on the subject and on a listener's events. A model is skipped: its tags() may be a relation. */
+    private function applicationTags(array $events): array
+    {
         $tags = $this->declaredTags($this->subject, $this->methodArguments);
         foreach ($events as $event) {
             if (!($event instanceof Model)) {
                 array_push($tags, ...$this->declaredTags($event, []));
             }
         }
-        // The store and the dashboard link a batch and its jobs by this tag.
-        $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
-        $notifiableHolder = $this->job instanceof SendQueuedNotifications ? [$this->job] : [];
 
-        $own = self::storableTags([
-            $batchId ? "batch:$batchId" : '',
-            ...$tags ?: self::modelsOf([...$notifiableHolder, $this->subject, ...$events]),
-        ]);
-
-        return $this->inherited ? $this->withInheritedTags($own) : $own;
+        return $tags;
     }
 
     /**
@@ -283,9 +306,14 @@ final class JobOptions
         }
     }
 
-    /** @return list<Model> */
-    private static function modelsOf(array $holders): array
+    /** @return list<Model> the models in the subject, a listener's events and a notification's recipients */
+    private function models(array $events): array
     {
+        $holders = [$this->subject, ...$events];
+        if ($this->job instanceof SendQueuedNotifications) {
+            array_unshift($holders, $this->job); // Laravel's wrapper has the recipients.
+        }
+
         $models = [];
         foreach ($holders as $holder) {
             $values = match (true) {

@@ -13,8 +13,14 @@
  * run.
  *
  * To "suspend" a job is to end its run and put it back in the queue without using an attempt.
- * job->fence is a number that identifies the current run. A write normally counts as progress,
- * which resets the job's own tries and timeout, unless it is marked `is_repetition`.
+ * job->fence is a number that identifies the current run.
+ *
+ * Three types describe a step:
+ *
+ * - jobq__step_record is what the store keeps. jobq__steps_write stores it. That counts as progress
+ *   and resets the job's own tries and timeout, unless the write is marked `is_repetition`.
+ * - jobq__begun_step is this run's state of the step, including its current record.
+ * - jobq_step is the copy that the binding (the PHP or Python extension) sees.
  */
 #include "api/steps/function.h"
 
@@ -44,6 +50,7 @@ static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step
     return NULL;
 }
 
+/* Updates the binding's copy of the step. */
 void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out)
 {
     *step_out = jobq__step_of_record(&begun->record);
@@ -150,14 +157,14 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
     }
     record.ended_at_ms = jobq__steps_now(job);
     rc = jobq__step_check_value("step", begun->name, record.value, jobq__job_max_result(job));
-    if (rc >= 0)
+    if (rc >= 0) /* writing the record of an ended step also copies it to begun->record */
         rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record});
     if (rc < 0)
         return rc;
 
     jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_show(begun, step);
-    if (is_undo(begun))
+    if (is_undo(begun)) /* a run performs only one undo */
         jobq__undo_end_run(job, begun, step);
     return 0;
 }
@@ -223,8 +230,9 @@ static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
     }
 }
 
-/* Stores a failed try and suspends the job. Even a final failure ends the run, so that the code
- * which handles it does not see what the failed function has left in memory. */
+/* Stores a failed try and suspends the job until the retry. After a final failure, the job runs
+ * again at once, and the step throws its stored error in that new run. The handler's catch block
+ * thus never sees variables that the failed function had half changed. */
 static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
                          jobq_step *step_out)
 {
@@ -242,13 +250,15 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     record.error_code = failure->code;
     if (will_retry) {
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
-        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY); /* only the time wakes it */
+        /* A suspended job wakes early when the key that it awaits is written, as by a signal.
+         * Nothing should cut a backoff short, so the job awaits a key that nobody writes. */
+        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     }
     rc = jobq__steps_write(job, begun, &write);
     if (rc < 0)
         return rc;
 
-    if (!job->suspended)
+    if (!job->suspended) /* if several steps fail in one run, the first error is reported */
         job->suspension_error = error;
     if (will_retry)
         begun->record.state = JOBQ_STEP_SUSPENDED;
@@ -315,19 +325,34 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
     set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
 }
 
-/* Starts a try, after counting the previous one if it was interrupted. That may use up the tries,
- * in which case begun->record is FAILED and nothing starts. Returns 0 or an error code.
+/* Records what the worker needs in order to report a crash or timeout of this try, and starts the
+ * step's timeout. */
+static void mark_running(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy)
+{
+    /* An empty failure yields just the location, such as `step "charge"`. */
+    begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
+    begun->timeout_ms = policy->timeout_ms;
+    begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
+    jobq__steps_set_running(job, begun, /* is_running */ true);
+}
+
+/* Starts a try, after counting the previous one if it was interrupted. If that was the last allowed
+ * try, begun->record becomes FAILED and nothing starts. Returns 0 or an error code.
  *
- * The start of a first try is normally not stored, so that a successful step costs a single write;
- * a later run can infer that it was interrupted. It is stored if the step has an undo, or if an
- * interruption would end the step or the job. */
+ * The start of a first try is normally not stored, so that a successful step costs a single write.
+ * After a crash, the next run assumes that the first step without a record was interrupted. A wrong
+ * guess would do harm in these cases, so the start is stored:
+ *
+ * - The step has an undo, which must run only if the step has really started.
+ * - The step has a single try, and would fail without having run.
+ * - The job's own start must be stored, for example because this is its last attempt. */
 static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy,
                      bool has_undo)
 {
     const bool stores_every_start = has_undo || policy->tries == 1;
-    /* A step that stores every start, but has no record, has never run. */
-    const bool was_interrupted =
-        (begun->is_stored || !stores_every_start) && jobq__steps_was_interrupted(job, begun);
+    const bool has_never_started = stores_every_start && !begun->is_stored;
+    const bool was_interrupted = !has_never_started && jobq__steps_was_interrupted(job, begun);
+    /* An interruption that is charged to the step must not also use up the job's own tries. */
     jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
     int rc = 0;
 
@@ -340,12 +365,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
         rc = jobq__steps_write(job, begun, &write);
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
         return rc;
-
-    /* The worker needs these if it has to report a crash or timeout of this try. */
-    begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
-    begun->timeout_ms = policy->timeout_ms;
-    begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
-    jobq__steps_set_running(job, begun, /* is_running */ true);
+    mark_running(job, begun, policy);
     return 0;
 }
 
@@ -377,10 +397,11 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
         return rc;
 
     jobq__step_show(begun, step_out);
+    /* Tell the binding to call the undo, and give it the result of the step that it reverses. */
     step_out->state = JOBQ_STEP_UNDO;
     if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)
         step_out->result = step.value;
-    if (begun->record.state != JOBQ_STEP_RUNNING)
+    if (begun->record.state != JOBQ_STEP_RUNNING) /* for example, crashes have used up its tries */
         jobq__undo_end_run(job, begun, step_out);
     return 0;
 }

@@ -53,7 +53,8 @@ static void add_pending(mysql_store *store, pending_entry pending)
 {
     pending.number = count_pending(store);
     jobq__buf_add(&store->journal, &pending, sizeof(pending));
-    store->found_empty.at_us = 0; /* the next wait must poll, because the coordinator has work */
+    /* The coordinator now has work, so forget that the last fetch found the queues empty. */
+    store->found_empty.at_us = 0;
 }
 
 void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry)
@@ -66,19 +67,22 @@ void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change)
 {
-    if (job->journaled && change.event != JOBQ_JOB_EVENT_NONE) {
-        change.id = job->id;
-        change.header = job->header;
-    } else if (change.new_admission != job->admission) {
-        change = (jobq_journal_entry){.new_admission = change.new_admission};
-    } else {
+    const bool reports_event = job->journaled && change.event != JOBQ_JOB_EVENT_NONE;
+    jobq_journal_entry entry = {0};
+
+    if (!reports_event && change.new_admission == job->admission)
         return;
+    if (reports_event) {
+        entry = change; /* the event with its details, such as the job's result */
+        entry.id = job->id;
+        entry.header = job->header;
     }
-    change.kind = JOBQ_JOURNAL_CHANGE;
-    change.group = job->group;
-    change.old_admission = job->admission;
+    entry.kind = JOBQ_JOURNAL_CHANGE;
+    entry.group = job->group;
+    entry.old_admission = job->admission;
+    entry.new_admission = change.new_admission;
+    jobq__mysql_journal_add(store, job->queue, entry);
     job->admission = change.new_admission;
-    jobq__mysql_journal_add(store, job->queue, change);
 }
 
 /* Reports that the job no longer counts against the limits. */
@@ -98,7 +102,8 @@ void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slic
     add_pending(store, pending);
 }
 
-/* Reports that a job has become due. With a group, it is then blocked until it is admitted anew. */
+/* Reports that a job has become due, for example for a retry. A job with a group must pass its
+ * limits again, so it loses any earlier admission and arrives as a blocked job. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
 {
     if (!job->group.p)
@@ -164,8 +169,9 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
 
 /* ---- the order of blocked jobs --------------------------------------------------------------- */
 
-/* Gives each job that would overtake its group the latest available_at of that group. Jobs that get
- * the same time share a statement. */
+/* Blocked jobs are admitted in the order of available_at. If job A is blocked at 10:05, and the
+ * server's clock is then set back to 10:00, a new job B of the same group would overtake A. This
+ * function finds such jobs among `ids` and gives them their group's latest time, here 10:05. */
 static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count)
 {
     enum { SEQ, LATEST };
@@ -179,6 +185,8 @@ static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t 
         seqs[count] = rows->integer(rows, SEQ);
         times[count] = rows->integer(rows, LATEST);
     }
+
+    /* Consecutive jobs that get the same time share one statement. */
     for (size_t first = 0, end = 0; first < count && rc == 0; first = end) {
         while (end < count && times[end] == times[first])
             end++;
@@ -188,8 +196,7 @@ static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t 
     return rc;
 }
 
-/* Keeps the jobs that this transaction has blocked behind the earlier jobs of their groups. Blocked
- * jobs are sorted by available_at, so they could overtake if the server's clock was set back. */
+/* Calls move_behind_groups, in batches, for all jobs that this transaction has blocked. */
 static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
 {
     jobq_slice ids[MYSQL_MAX_BATCH];
@@ -318,28 +325,37 @@ int jobq__mysql_fail_and_retry_read(mysql_store *store)
                                   "mysql: the coordinator's data kept changing while it was read");
 }
 
-/* Fetches the data that SQL_JOURNAL_GET left out of these entries. */
+/* Fills in the `data` of the request's entries that have the primary keys `seqs`. */
 static int read_large_data(mysql_store *store, jobq_kv_read *request, const int64_t *seqs,
                            size_t count)
 {
     enum { SEQ, DATA };
+    size_t missing = count;
     jobq__sql_rows *rows;
     const int rc =
         jobq__mysql_select(store, SQL_JOURNAL_DATA_GET, ARGS(int_list_arg(seqs, count)), &rows);
 
     if (rc < 0)
         return rc;
-    for (; rows->next(rows); count--)
+    for (; rows->next(rows); missing--)
         for (size_t i = 0; i < request->entry_count; i++)
             if (request->entries[i].position[0] == rows->integer(rows, SEQ) &&
                 !rows->copy(rows, DATA, request->out, &request->entries[i].data))
                 return jobq__error_nomem();
     /* A missing row means that another process has deleted the entry since the first query. */
-    return count > 0 ? jobq__mysql_fail_and_retry_read(store) : 0;
+    return missing > 0 ? jobq__mysql_fail_and_retry_read(store) : 0;
 }
 
-/* Sorts the rows into request->arrivals and request->entries, up to the request's limits. The query
- * omits large data, which is fetched afterwards for the accepted entries only. */
+/* `bytes` is the size of the entries so far. The first entry is accepted whatever its size. */
+static bool has_room_for_entry(const jobq_kv_read *request, size_t bytes)
+{
+    return request->entry_count < request->max_entries &&
+           (bytes == 0 || bytes < request->max_bytes);
+}
+
+/* Divides the rows of SQL_JOURNAL_GET between request->arrivals and request->entries, and drops the
+ * rows beyond the request's limits. If an entry's data, such as a job's result, is large, its row
+ * has only the size. A second query fetches the omitted data, so that none is sent in vain. */
 static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *request)
 {
     int64_t omitted_seqs[JOBQ_KV_MAX_ITEMS];
@@ -353,8 +369,7 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
             if (request->arrival_count < request->max_arrivals)
                 rc = jobq__sql_read_entry(rows, request->out,
                                           &request->arrivals[request->arrival_count++]);
-        } else if (request->entry_count < request->max_entries &&
-                   (bytes == 0 || bytes < request->max_bytes)) {
+        } else if (has_room_for_entry(request, bytes)) {
             jobq_journal_entry *entry = &request->entries[request->entry_count++];
 
             rc = jobq__sql_read_entry(rows, request->out, entry);
@@ -367,13 +382,14 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
             omitted_count = 0;
         }
     }
-    return rc == 0 && omitted_count ? read_large_data(store, request, omitted_seqs, omitted_count)
-                                    : rc;
+    if (rc == 0 && omitted_count > 0)
+        rc = read_large_data(store, request, omitted_seqs, omitted_count);
+    return rc;
 }
 
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request)
 {
-    const jobq_slice after =
+    const jobq_slice after_group =
         request->arrivals_after.p ? request->arrivals_after : jobq__slice("", 0);
     jobq__sql_rows *rows;
     int rc;
@@ -387,7 +403,7 @@ int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request)
     request->arrivals = request->entries + request->max_entries;
     rc = jobq__mysql_select(store, SQL_JOURNAL_GET,
                             ARGS(bytes_arg(request->queue), int_arg((int64_t)request->max_entries),
-                                 int_arg((int64_t)request->max_arrivals), bytes_arg(after)),
+                                 int_arg((int64_t)request->max_arrivals), bytes_arg(after_group)),
                             &rows);
     return rc ? rc : read_entries(store, rows, request);
 }

@@ -3,16 +3,9 @@
  * Constants that the driver's C code and its Lua scripts share. embed-lua.sh inserts their values
  * into the scripts.
  *
- * Ready and reserved jobs are entries of Redis streams. Terms:
- *   group      names the concurrency or rate limits that a job is subject to
- *   blocked    waiting for such a limit
- *   admitted   allowed to run by those limits, as recorded in the job's admission flags
- *   journal    a queue's log of job events, from which limits and flows (batches, chains) advance
- *   metadata   the part of a job that changes between attempts, such as its counters
- *   details    a job's last error, history and result
- *   route      an entry that maps a job id to its queue
- *   requeued   given back by a worker
- *   rescued    ready again because its worker's lease expired
+ * Ready and reserved jobs are entries of Redis streams. A job that has a group, such as a customer,
+ * first waits outside the streams. It is "blocked" until the group's concurrency and rate limits
+ * allow it to run, and is then "admitted".
  */
 #ifndef JOBQ_DRIVER_REDIS_CONSTANTS_H
 #define JOBQ_DRIVER_REDIS_CONSTANTS_H
@@ -21,40 +14,55 @@
 
 enum { RDS_BATCH = 1000 }; /* maximum number of jobs per script call */
 
+/* ---- stored jobs ----------------------------------------------------------------------------- */
+
 enum {
     RDS_PRIORITIES = JOBQ__TOP_PRIORITY + 1,
     /* Each priority has a second stream, number priority + RDS_PRIORITIES, for admitted jobs. */
     RDS_STREAMS = 2 * RDS_PRIORITIES
 };
 
-/* The format version of an encoded job, and the sizes in bytes of its fixed part, its deduplication
- * window and its metadata (job.lua and metadata.lua in scripts/includes). */
-enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 114 };
+/* A job is stored as two strings: the encoded job as it was pushed (scripts/includes/job.lua), and
+ * its metadata, such as counters, which changes between attempts (metadata.lua). */
+enum {
+    RDS_JOB_FORMAT = 1,       /* the version of the encoding */
+    RDS_JOB_PREFIX_SIZE = 15, /* bytes in the fixed part of an encoded job */
+    RDS_DEDUP_SIZE = 8,       /* bytes in the optional field that RDS_DEDUP announces */
+    RDS_META_SIZE = 114       /* bytes of metadata */
+};
 
-/* In the first byte of the metadata, bit 0 says that the job has details, bits 1 and 2 are its
- * cancel request, and the rest are its admission flags. A UNIT is the lowest bit of its field. */
-enum { RDS_META_HAS_DETAIL = 1, RDS_META_CANCEL_UNIT = 2, RDS_META_ADMISSION_UNIT = 8 };
+/* The first byte of the metadata packs three fields. Each is multiplied by its constant. */
+enum {
+    RDS_META_HAS_DETAIL = 1,    /* bit 0: the job has "details": an error, history or result */
+    RDS_META_CANCEL_UNIT = 2,   /* bits 1 and 2: a request to cancel it */
+    RDS_META_ADMISSION_UNIT = 8 /* the rest: flags for how an admitted job counts against limits */
+};
 
-/* Flags of an encoded job; scripts/includes/job.lua describes the format. */
+/* Flags of an encoded job. The first five say which optional parts it has. */
 enum {
     RDS_CUSTOM_ID = 1,
     RDS_UNIQUE = 2,
     RDS_HEADER = 4,
     RDS_BODY = 8,
     RDS_GROUP = 16,
-    RDS_JOURNALED = 32, /* its end is reported in the queue's journal, as a flow requires */
+    RDS_JOURNALED = 32, /* its end is logged, for example because its batch waits for it */
     RDS_JOB_FLAGS = 63, /* mask of the flags above, which are copied into a lease token */
     RDS_TRACKED = 64,   /* its result is kept (the option `track`) */
-    RDS_DEDUP = 128     /* it has a deduplication window */
+    RDS_DEDUP = 128     /* its id stays in use for a time, to detect a repeated push */
 };
+
+/* ---- pushing, listing and reserving ---------------------------------------------------------- */
 
 /* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in
  * smaller batches. */
 enum { RDS_LARGE_JOB_SIZE = 16384 };
 
-/* How much of a job the listing scripts return: everything; no header, body, error or history; or
- * everything except large values. */
-enum { RDS_FORM_WHOLE, RDS_FORM_KEYS_ONLY, RDS_FORM_WITHOUT_LARGE };
+/* How much of a job the listing scripts return. */
+enum {
+    RDS_FORM_WHOLE,
+    RDS_FORM_KEYS_ONLY,    /* no header, body, error or history */
+    RDS_FORM_WITHOUT_LARGE /* everything except large values */
+};
 
 /* The number of arguments per pushed job (scripts/includes/push_item.lua), and its results. */
 enum { RDS_ITEM_ARGS = 7 };
@@ -73,36 +81,41 @@ enum { RDS_ALL_HAVE_GROUPS = 1, RDS_ALL_HAVE_CUSTOM_IDS = 2 };
 /* In place of a state, this makes list.lua list the jobs that wait for another try. */
 enum { RDS_LIST_RETRYING = -1 };
 
-/* Flags in the reply of reserve.lua. A worker has a separate lease in each queue. The direct read
- * is a plain XREADGROUP that the client may send after the script. */
+/* Flags in the reply of reserve.lua. After that script, the client may fetch more jobs with a plain
+ * XREADGROUP, a "direct read". A worker needs a lease, which its heartbeat renews, in each queue
+ * from which it takes jobs. */
 enum {
     RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
     RDS_EXHAUSTED = 2,         /* no ready jobs remain */
     RDS_LEASE_STARTED = 4,     /* the worker had no valid lease and was given one */
-    RDS_AVOID_DIRECT_READ = 8, /* the script saw large jobs, or reserved requeued or rescued ones */
+    RDS_AVOID_DIRECT_READ = 8, /* there are large or requeued jobs, which need the script */
     RDS_JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
 };
 
+/* ---- recording outcomes ---------------------------------------------------------------------- */
+
 /* The operations with which settle.lua records the outcome of a reserved job. Each takes one data
- * argument. "Changes" are a number (`operand`) and the job's new counters, error, history entry,
- * result and group. */
+ * argument. For many, that is "changes": an encoding of the job's new counters, error, history
+ * entry, result and group, and of one number, `operand`, whose meaning depends on the operation.
+ *
+ * There are four ways to delete a done job, so that a simple job costs fewer Redis commands. */
 enum {
     /* Deletes a done job that has only a stream entry and an index entry. Data: its id. */
     RDS_OP_DELETE_PLAIN,
-    /* Deletes a done job that may also have a route and details. Data: its id. */
+    /* Also deletes the job's details, and the entry that maps its id to its queue. Data: its id. */
     RDS_OP_DELETE_WITH_DETAIL,
-    /* Deletes a done job that may also have a unique key, or was rescued. No data. */
+    /* Deletes a done job that may also have a unique key, or was "rescued": requeued because an
+     * earlier worker's lease expired. No data. */
     RDS_OP_DELETE_WITH_KEY,
     /* Deletes a done job that has a group or RDS_JOURNALED. Data: '=' and its result, or none. */
     RDS_OP_DELETE_COORDINATED,
     /* Keeps a done job for `operand` milliseconds. Data: changes. */
     RDS_OP_RETAIN,
-    /* Like RETAIN, but drops the body, because only the id must stay in use. */
+    /* Like RETAIN, but drops the body, because the job is kept only to detect a repeated push. */
     RDS_OP_RETAIN_TOMBSTONE,
     /* Makes the job ready again after `operand` milliseconds. Data: changes. */
     RDS_OP_RETRY,
-    /* Like RETRY, but the delay applies only while the job is waiting for a signal or a similar
-     * value (an attachment). */
+    /* Like RETRY, for a job that waits for a signal or for child jobs, which end the delay. */
     RDS_OP_AWAIT,
     /* Makes the job dead. Data: changes, with `operand` = reason + RDS_REASON_RANGE * retention. */
     RDS_OP_MARK_DEAD,
@@ -125,14 +138,22 @@ enum { RDS_REASON_RANGE = 256 }; /* exceeds every code for why a job is dead */
 /* The numbers of arguments of settle.lua: at the start, per stream and per operation. */
 enum { RDS_SETTLE_FIXED_ARGS = 3, RDS_STREAM_ARGS = 5, RDS_SETTLEMENT_ARGS = 3 };
 
-/* The results of attachments.lua and kv_commit.lua. */
+/* ---- other scripts --------------------------------------------------------------------------- */
+
+/* The results of attachments.lua, which reads and writes a job's key-value pairs. */
 enum {
     RDS_ATTACHMENTS_OK,
     RDS_ATTACHMENTS_LEASE_LOST,
     RDS_ATTACHMENTS_KEY_EXISTS,
     RDS_ATTACHMENTS_NOT_FOUND
 };
-enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
+
+/* The results of kv_commit.lua, which updates a queue's limits, schedules and batches. */
+enum {
+    RDS_COMMIT_OK,
+    RDS_COMMIT_CLAIM_LOST,  /* a conflict, as when another process has taken the queue's lock */
+    RDS_COMMIT_DOES_NOT_FIT /* the queue is too full for the commit's new jobs */
+};
 
 enum { RDS_MOVE_ARGS = 8 }; /* arguments per job in scripts/includes/moves.lua */
 

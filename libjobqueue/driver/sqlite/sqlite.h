@@ -6,18 +6,9 @@
  *
  * Each job has a row in jobqueue_job, whose primary key is called `seq`. A waiting job also has an
  * index entry: a small row in jobqueue_ready, jobqueue_rescued, jobqueue_delayed or
- * jobqueue_blocked that gives its state and position (sql/schema.sql). Other terms:
- *
- * - An exchange is a worker's main transaction. It settles jobs (records their outcomes) and
- *   reserves new ones.
- * - To rescue a job is to make it ready again after its worker's lease has expired.
- * - The coordinator is the part of the library that applies limits, fires schedules and advances
- *   batches. It reads the journal, which is a queue's log of job events.
- * - A job that has a group (a name, such as a customer's, by which limits count jobs) is blocked
- *   until the coordinator admits it, that is, lets it run.
- * - Attachments are a job's key-value pairs, which hold intermediate results and messages that were
- *   sent to it.
- * - The control version counts pauses, restarts and cancel requests, so that workers notice them.
+ * jobqueue_blocked that gives its state and position (sql/schema.sql). A "rescued" job is ready
+ * again because its worker's lease has expired. A "blocked" job waits for a concurrency or rate
+ * limit.
  *
  * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
  */
@@ -62,10 +53,10 @@ typedef struct sqlite_store {
 
     /* A `memory:` store has no files. Its data lasts as long as its connection. */
     bool in_memory;
-    int64_t clock_offset_ms; /* the sum of all advance_time calls */
+    int64_t clock_offset_ms; /* how far a test has advanced the store's clock */
 
-    sqlite3 *db; /* NULL: not connected */
-    dev_t device;
+    sqlite3 *db;  /* NULL: not connected */
+    dev_t device; /* with `inode`, detects that the file was replaced */
     ino_t inode;
     sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
     bool current_full_sync;                       /* the current value of PRAGMA synchronous */
@@ -89,13 +80,16 @@ typedef struct sqlite_store {
     sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
     size_t queue_cache_insertions;
 
-    /* Monotonic times; 0 = never. */
+    /* For detecting that the write lock was held for long (slow_lock.c). Monotonic; 0 = never. */
     int64_t lock_requested_us; /* when the first of several timed-out waits for the lock began */
     int64_t lock_acquired_us;  /* when the current transaction got the write lock */
-    int64_t rescues_suspended_at_us;  /* when rescues were last suspended (slow_lock.c) */
-    int64_t cleanup_checked_us;       /* when maintenance last checked for unused queues */
-    int64_t next_statistics_check_us; /* when to check for planner statistics again */
-    int schema_cookie; /* PRAGMA schema_version at the last such check; 0 = never, -1 = it failed */
+    int64_t rescues_suspended_at_us; /* when such a delay last suspended rescues */
+
+    int64_t cleanup_checked_us; /* when maintenance last looked for unused queues; monotonic */
+
+    /* For jobq__sqlite_discard_statistics, which has work only after a schema change. */
+    int64_t next_statistics_check_us; /* monotonic */
+    int schema_cookie; /* PRAGMA schema_version at the last check; 0 = never, -1 = it failed */
 } sqlite_store;
 
 extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver;
@@ -121,13 +115,13 @@ int jobq__sqlite_leave(sqlite_store *store, int rc);
 typedef struct {
     const char *name, *advice; /* either may be NULL */
     uint32_t magic;
-    int severity; /* of the doctor's finding; a problem prevents opening the store */
+    int severity; /* as `jobqueue doctor` reports it; at "problem", the store does not open */
 } sqlite_file_system;
 /* Returns the file system of the database's directory, or NULL with errno set. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
-/* Returns read and write permission for the group and for others, as far as they can replace files
- * in the store's directory: 0060 for a directory with mode 0775. If the result is not 0, the
- * optional *group_out is the directory's group. */
+/* Returns the permission bits that let everyone who can write to the store's directory use its
+ * files too: 0060 for a directory with mode 0775. If the result is not 0, the optional *group_out
+ * is the directory's group. */
 mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_prepare_file(sqlite_store *store, bool create);
@@ -228,29 +222,31 @@ int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
 /* ---- slow_lock.c ----------------------------------------------------------------------------- */
 
-/* Workers cannot renew their leases while the write lock is held. These three functions measure
- * that time, and extend the leases if it was long. */
+/* While one process holds the write lock, no worker can renew its lease, so healthy workers could
+ * appear dead. These three functions measure how long the lock was held, and extend the leases
+ * after a long delay. `requested_us` is when the caller began to wait for the lock. */
 void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us);
 int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us); /* after BEGIN */
 int jobq__sqlite_before_lock_release(sqlite_store *store);                    /* before COMMIT */
-/* Returns how much longer rescues are suspended, so that blocked workers can renew. */
+/* Returns how much longer rescues are suspended, so that the delayed workers can renew. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
 int jobq__sqlite_migrate(sqlite_store *store);
 int jobq__sqlite_check_schema(sqlite_store *store);
-/* Deletes planner statistics of the queue's tables. After a failure a later call tries again. */
+/* Deletes what an application's ANALYZE has recorded about the queue's tables. Their sizes vary so
+ * fast that statistics mislead the query planner. After a failure, a later call tries again. */
 void jobq__sqlite_discard_statistics(sqlite_store *store);
-/* Returns the result of jobq__schema_diagnose. */
+/* Checks the schema's version for `jobqueue doctor`. Returns as jobq__schema_diagnose does. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);
 
 /* ---- job.c: helpers that several operations share -------------------------------------------- */
 
 /* Looks up a queue's id, inserting the queue if `create` is set. *id_out is 0 if not found. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out);
-/* The table of a new index entry. ENTRY_READY selects jobqueue_blocked instead for a job that has a
- * group and is not admitted. */
+/* The table of a new index entry. ENTRY_READY selects jobqueue_blocked instead for a job that has
+ * yet to pass its limits. */
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
 int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry entry);
 int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq);
@@ -267,13 +263,19 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
 
 /* ---- journal.c ------------------------------------------------------------------------------- */
 
-/* A change to a job that the coordinator must know about. The job's admission flags say that it
- * counts against limits. It loses all of them except `kept_flags`. */
+/* The journal is a queue's log of job events. The "coordinator", which is library code that workers
+ * take turns to run, reads it to apply limits and to advance batches and chains.
+ *
+ * A job that has a group, such as a customer, is blocked until the coordinator "admits" it. Its
+ * admission flags (JOBQ_ADMISSION_*) then say how it counts against the limits. */
+
+/* A change to a job that the coordinator must know about. */
 typedef struct {
-    uint8_t kept_flags, added_flags; /* JOBQ_ADMISSION_*; added only to a job that has some */
-    jobq_job_event event;            /* reported only for members of batches and chains */
-    jobq_slice data;                 /* the result of JOBQ_JOB_EVENT_DONE */
-    bool is_deletion; /* the job's row is about to be deleted and need not be updated */
+    /* An admitted job's flags become (flags & kept_flags) | added_flags. */
+    uint8_t kept_flags, added_flags;
+    jobq_job_event event; /* such as done or dead; reported only for jobs of batches and chains */
+    jobq_slice data;      /* the job's result, with JOBQ_JOB_EVENT_DONE */
+    bool is_deletion;     /* the job's row is about to be deleted and need not be updated */
 } sqlite_change;
 /* Updates the admission flags and writes the journal entry, if there is anything to report. Call it
  * before a job is marked as done, and after it is marked as dead. */
@@ -291,9 +293,11 @@ int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *
 /* Deletes the journal entries that the coordinator has processed, and appends its new ones. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit);
 
-/* ---- parts of one operation that another one calls ------------------------------------------- */
+/* ---- parts of pushing and changing jobs ------------------------------------------------------ */
 
-/* push.c. Inserts the job's row without an index entry. Returns 1, or 0 on a unique violation. */
+/* push.c. Inserts the job's row without an index entry. Returns 1, or 0 on a unique violation.
+ * `key_state` says whether the job has its unique key (SQL_KEY_OWNED) or waits for another job to
+ * release it (SQL_KEY_AWAITED). */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state);
 /* push.c. Inserts the job that runs a dead job's `failed` callback, in the current transaction.
@@ -301,26 +305,30 @@ int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t 
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
 /* push.c. Pushes jobs in the current transaction. */
 int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
-/* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
-int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
 /* lanes.c. Moves a job to another list of blocked jobs (a lane), unless it has changed since the
  * coordinator read it. */
 int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move);
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
-/* attachments.c. The job's row must still exist. */
+/* attachments.c. Attachments are a job's key-value pairs, such as its intermediate results. The
+ * job's row must still exist. */
 int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
-/* attachments.c. Runs `sql`, which changes the job `seq` unless it has attachments. If it has some,
- * deletes them and runs `sql` again. Other jobs thus need no additional statement. */
+/* attachments.c. Deletes any attachments of the job `seq`, and runs `sql` on the job. `sql` must
+ * match only a job without attachments. It is tried first, so most jobs need just one statement. */
 int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq);
 /* capacity.c. Takes one unit of the queue's capacity. If the queue is full and `force` is not set,
  * returns JOBQ_EFULL without setting the last error. */
 int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force);
 
+/* ---- parts of a worker's operations ---------------------------------------------------------- */
+
+/* An "exchange" is a worker's main transaction. It settles finished jobs (records their outcomes)
+ * and reserves new ones. */
+
 /* lease.c */
 typedef struct {
-    int64_t key;  /* 0: the worker has no record */
+    int64_t key;  /* the primary key of the worker's record, or 0 if it has none */
     bool alive;   /* its lease is valid */
     bool rescued; /* its jobs were rescued since its last renewal */
 } sqlite_worker;
@@ -337,12 +345,14 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
 /* settle.c */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
                         int64_t now_ms);
-/* control.c */
+/* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
+int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
+/* control.c. Reads the counter by which workers notice pauses, restarts and cancel requests. */
 int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out);
-/* maintain.c. Makes up to `limit` jobs ready that are due at `now_ms`, or blocked if they have a
- * group, and sets `handled`. */
+/* maintain.c. Ends the delay of up to params->limit due jobs. Counts them in params->handled. */
 int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params);
-/* maintain.c. Finds when maintenance has work next; 0 = never. */
+/* maintain.c. Finds when the next delay, retention or (optionally) lease ends; 0 = never. The lease
+ * of the worker with the key `except_worker` is ignored. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out);
 /* reserve.c. Deletes the ready and rescued entries that are duplicates or do not match their job,
@@ -354,7 +364,7 @@ int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *que
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_coordinator, int64_t *due_out, int64_t *control_version_out);
 
-/* ---- the operations of jobq_driver ----------------------------------------------------------- */
+/* ---- the operations of jobq_driver, which driver/interface.h documents ----------------------- */
 
 bool jobq__sqlite_can_persist(void *store);
 int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page);
@@ -365,6 +375,7 @@ int jobq__sqlite_undo_writes(void *store, int64_t label);
 extern const jobq_tx_dialect jobq__sqlite_tx_dialect;
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);
 
+/* Declares jobq__sqlite_NAME for each operation that all drivers have. */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, sqlite)
 
 #endif

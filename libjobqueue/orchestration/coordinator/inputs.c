@@ -13,6 +13,10 @@
  *
  * An input that cannot be processed is "set aside": it is stored under a key of its own
  * (txn/aside.h). From time to time, a round retries a page of those instead of reading new inputs.
+ *
+ * round.c calls jobq__inputs_read once. It then makes an "attempt": jobq__inputs_begin, the actual
+ * processing, jobq__inputs_end and the commit. If the attempt fails, round.c repeats it with half
+ * as many inputs, until it succeeds or a single failing input is left to be set aside.
  */
 #include "orchestration/coordinator/inputs.h"
 
@@ -24,6 +28,8 @@
  * (JOBQ_KV_MAX_KEYS). */
 enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
 
+enum { MAX_GROUP_BYTES = JOBQ_LANE_MAX };
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 static jobq_slice arrival_cursor_key(jobq__txn *txn)
@@ -32,9 +38,9 @@ static jobq_slice arrival_cursor_key(jobq__txn *txn)
 }
 
 /* Lets groups take turns when there are many arrivals. Arrivals are sorted by group, and `read` has
- * their first page. If that is full, one group's backlog may hide the others. It is then replaced
- * by the page after the cursor, the group at which the last round stopped. A wrong cursor only
- * changes the order. */
+ * their first page. If group "a" filled that page in every round, group "b" would never be seen. A
+ * full first page is therefore replaced by the page after the stored cursor, which is the group at
+ * which the last round stopped. */
 static void read_arrivals_after_cursor(jobq__txn *txn, jobq_kv_read *read)
 {
     jobq_kv_read next = {.queue = txn->queue,
@@ -42,15 +48,24 @@ static void read_arrivals_after_cursor(jobq__txn *txn, jobq_kv_read *read)
                          .arrivals_after = jobq__txn_get(txn, arrival_cursor_key(txn)),
                          .max_bytes = read->max_bytes,
                          .out = read->out};
+    const bool has_valid_cursor =
+        next.arrivals_after.n > 0 && next.arrivals_after.n <= MAX_GROUP_BYTES;
 
-    if (read->arrival_count < MAX_ARRIVALS || next.arrivals_after.n == 0 ||
-        next.arrivals_after.n > JOBQ_LANE_MAX)
+    if (read->arrival_count < MAX_ARRIVALS || !has_valid_cursor)
         return;
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
     if (!txn->error && next.arrival_count > 0) {
         read->arrivals = next.arrivals;
         read->arrival_count = next.arrival_count;
     }
+}
+
+static bool has_field_out_of_range(const jobq_journal_entry *entry)
+{
+    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
+    return entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
+           entry->group.n > MAX_GROUP_BYTES || entry->count < 0 || entry->count > INT32_MAX ||
+           entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX;
 }
 
 /* Validates and copies an entry, and removes a message's checksum from the copy. Returns false if
@@ -61,10 +76,7 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
     jobq__owner owner;
 
     *copy_out = *entry;
-    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
-    if (entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
-        entry->group.n > JOBQ_LANE_MAX || entry->count < 0 || entry->count > INT32_MAX ||
-        entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX)
+    if (has_field_out_of_range(entry))
         return false;
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
@@ -78,23 +90,38 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
            owner == JOBQ__OWNER_SIGNALS;
 }
 
-/* Shortens the list of inputs to what fits into one commit. The next round reads the rest. */
-static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
+/* Returns one decoded entry for each input, or NULL if out of memory. A timer gives an
+ * empty entry, and an unreadable entry keeps only its data. */
+static const jobq_journal_entry *decode_entries(jobq__txn *txn, const jobq__inputs *inputs)
 {
     jobq_journal_entry *entries = jobq__txn_alloc(txn, inputs->count * sizeof(*entries));
-    size_t count;
 
     if (!entries || !inputs->items)
-        return;
-
-    /* The modules say how many of the decoded entries they can take. To keep the positions, a timer
-     * is represented by an empty entry, and an unreadable entry by one with only its data. */
+        return NULL;
     for (size_t i = 0; i < inputs->count; i++)
         if (!decode_entry(&inputs->items[i].entry, &entries[i]))
             entries[i] = (jobq_journal_entry){.data = inputs->items[i].entry.data};
+    return entries;
+}
+
+/* Shortens the list of inputs to what one commit can handle. has_backlog then says that inputs
+ * remain for the next round. */
+static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
+{
+    const jobq_journal_entry *entries = decode_entries(txn, inputs);
+    size_t count;
+
+    if (!entries)
+        return;
+
+    /* Stop before a signal to a job that an earlier input may only be about to push. */
     count = jobq__deferred_limit_entries(entries, inputs->count);
-    inputs->has_backlog |= count < inputs->count;
+    if (count < inputs->count)
+        inputs->has_backlog = true;
+    /* Stop before there are too many events for flows. One entry can contain many. */
     count = jobq__flows_limit_entries(entries, count, &inputs->has_backlog);
+
+    /* A retry of set-aside inputs will continue at the first one that was cut off. */
     if (count < inputs->count)
         inputs->next_aside = inputs->items[count].aside.key;
     inputs->count = count;
@@ -161,6 +188,9 @@ static bool is_deferred(const jobq_journal_entry *entry)
     return entry->kind == JOBQ_JOURNAL_MESSAGE && entry->id.n > 0;
 }
 
+/* Called when an attempt has met a locked job, which a deferred push or signal may have needed.
+ * Rolls the attempt back and lists the inputs again without those entries, which stay in the
+ * journal. Returns false if there is nothing to omit. */
 bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
 {
     jobq_kv_read *read = &inputs->read;
@@ -190,8 +220,8 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
     if (input->timer.key.p) {
         if (!jobq__timer_decode(input->timer, &timer))
             return false;
-        /* A process that cannot decode a timer sets it aside even before it is due. Such a timer is
-         * restored instead of fired. */
+        /* A timer can get here early: an older version of the library could not decode it and set
+         * it aside, and this round retries it. It then becomes an ordinary stored timer again. */
         if (timer.at_ms > round->txn->now_ms)
             jobq__timer_set(round->txn, timer);
         else
@@ -212,25 +242,28 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
 {
     const jobq_kv_read *read = &inputs->read;
     jobq_kv_commit *commit = &txn->commit;
-    size_t timers = 0;
+    size_t timers = 0, journal_count;
 
     for (; timers < count && inputs->items[timers].timer.key.p; timers++)
         jobq__txn_delete(txn, inputs->items[timers].timer.key);
     jobq__timers_reset_wake_time(txn, &inputs->timers, timers);
 
-    count -= timers; /* the rest are arrivals, followed by other entries */
+    journal_count = count - timers; /* arrivals, followed by other entries */
     commit->arrivals = read->arrivals;
-    commit->arrival_count = count < read->arrival_count ? count : read->arrival_count;
+    commit->arrival_count =
+        journal_count < read->arrival_count ? journal_count : read->arrival_count;
     commit->entries = read->entries;
-    commit->entry_count = count - commit->arrival_count;
+    commit->entry_count = journal_count - commit->arrival_count;
+
     if (commit->arrival_count == MAX_ARRIVALS)
         jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
     else
         jobq__txn_delete(txn, arrival_cursor_key(txn));
 }
 
-/* Resets `round` and gives it the first `count` inputs. If `rejected` is not NULL, they are not to
- * be processed, and only receive its `problem`, for which jobq__inputs_end sets them aside. */
+/* Resets `round` and gives it the first `count` inputs. `rejected` is NULL except in the last
+ * attempt, when round.c has isolated a failing input. That input is not processed again. It gets
+ * the error text rejected->problem, which makes jobq__inputs_end set it aside. */
 void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
                         jobq__round *round)
 {

@@ -7,20 +7,20 @@
  * inversely proportional to its weight. Groups with the weights 2 and 1 thus get two jobs and one
  * job out of every three.
  *
- * admission.c passes in the groups that it has loaded. They are put into a min-heap by turn, and
- * the root is served until the worker has enough jobs or the limits are full. Usually it is enough
- * to tell the store how many jobs of each group to admit. If priorities, or limits of job names,
- * tags or arguments ("selectors") matter, candidates.c peeks at the jobs and chooses. It sorts a
- * group's jobs into "lanes" by the selectors that they match (lanes.h).
+ * The queue's "clock" is the latest turn that has been served. A "place" is a position in the
+ * serving order: a turn, with the group's name to break ties.
  *
- * Other terms:
+ * admission.c calls jobq__admit_fairly once per "round" (one transaction of the queue's background
+ * work) with the groups that it has loaded. They are put into a min-heap by place, and the root is
+ * served until the worker has enough jobs or the limits are full. There are two ways to serve:
  *
- * - A "round" is one iteration of the coordinator, and calls jobq__admit_fairly once.
- * - The queue's "clock" is the latest turn that has been served.
- * - A "place" is a position in the serving order: a turn, with the group's name to break ties.
- * - A "wait list" is a stored index, sorted by place, of lanes that wait for the same limits.
- * - The "default group" is a hidden group for the blocked jobs that were pushed without one.
- * - The "lookahead" is how many extra jobs to peek at, to get past those that cannot start.
+ * - By count, the usual way. The store is only told how many jobs of each group to admit.
+ * - By peeking. The first jobs of each group, its "candidates", are read and chosen one by one.
+ *   This is needed for priorities, and for limits on a job name, tag or argument ("selectors").
+ *
+ * Selectors divide a group into "lanes" (lanes.h). With a limit on the job name "export", a
+ * customer's exports wait in a lane of their own, so that they do not hold up the customer's other
+ * jobs. Those stay in the lane `base`, which is the head of the group's list of lanes.
  */
 #include "orchestration/limits/fairness.h"
 
@@ -45,7 +45,7 @@ typedef struct {
     jobq__queue_state *queue;
     eligible_group *eligible, **heap; /* the root of the heap has the earliest place */
     size_t count, heap_count;
-    eligible_group *default_group; /* the jobs without a group, or NULL */
+    eligible_group *default_group; /* stands for the jobs pushed without a group; may be NULL */
     int64_t demand;                /* how many more jobs to admit */
 } stride_scheduler;
 
@@ -61,9 +61,12 @@ static int64_t stride(const jobq__group_state *group)
  * otherwise stop the clock and starve the others. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
-    if (!group->was_active)
+    const bool is_new = !group->was_active;
+    const bool was_runnable = group->runnable_turn != 0;
+
+    if (is_new)
         group->turn = clock + stride(group);
-    else if (!group->runnable_turn && group->turn < clock)
+    else if (!was_runnable && group->turn < clock)
         group->turn = clock;
 }
 
@@ -79,16 +82,17 @@ static bool is_before(jobq__place a, jobq__place b)
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
 }
 
-/* Whether the lane was waiting (only then does it have a turn of its own) and can now run. */
+/* Whether the lane was waiting and can now run. lane->turn is the turn when its wait began, or
+ * 0, and stored_condition is what it waited for. */
 static bool has_finished_waiting(const stride_scheduler *self, const jobq__lane *lane)
 {
     return lane->turn > 0 && jobq__condition_holds(&self->queue->lanes, lane->stored_condition,
                                                    self->round->min_priority);
 }
 
-/* Returns the group's place in the serving order. A lane that has waited for a limit keeps the turn
- * at which it began to wait. Once it can run, that earlier turn counts, so that the lane does not
- * starve. */
+/* Returns the group's place in the serving order. Suppose that a customer's exports began to wait
+ * for their limit at turn 10, and its other jobs have since advanced its turn to 50. When the limit
+ * has room again, the group competes with turn 10. Otherwise its exports could starve. */
 static jobq__place find_place(const stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__place place = {group->turn, group->name};
@@ -99,7 +103,9 @@ static jobq__place find_place(const stride_scheduler *self, const jobq__group_st
     return place;
 }
 
-/* Whether a lane that the round has not read from its wait list may have an earlier place. */
+/* Whether serving `place` could overtake a lane that this round has not loaded. The lanes that wait
+ * for the same limits are stored in a "wait list", sorted by place, of which the round has read one
+ * page. An unread lane may come first if that page ends before `place` and the limits have room. */
 static bool may_overtake_wait_list(const stride_scheduler *self, jobq__place place)
 {
     for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
@@ -216,7 +222,8 @@ static eligible_group *find_next_group(stride_scheduler *self)
 /* Whether the jobs themselves must be read, because counting them is not enough. */
 static bool must_peek(const stride_scheduler *self)
 {
-    /* An urgent job of the default group may overtake other groups; see admit_more_urgent_job. */
+    /* Jobs below min_priority must stay blocked, because more urgent jobs are already ready. Also,
+     * an urgent job of the default group may overtake other groups (admit_more_urgent_job). */
     const bool priorities_matter =
         self->round->min_priority > 0 || (self->default_group && self->count > 1);
 
@@ -230,7 +237,8 @@ static bool must_peek(const stride_scheduler *self)
 }
 
 /* Peeks at the jobs of the first groups, in proportion to their weights. The default group is
- * always included, because its urgent jobs need no turn. */
+ * always included, because its urgent jobs need no turn. The "lookahead" is how many extra jobs and
+ * groups to read, because the last round found that the first ones could not start. */
 static void read_candidates(stride_scheduler *self)
 {
     jobq__txn *txn = self->round->txn;
@@ -246,10 +254,13 @@ static void read_candidates(stride_scheduler *self)
         return;
     for (eligible_group *group = self->eligible; group < self->eligible + self->count; group++) {
         const int64_t share = self->demand * group->state->usage.rule.weight / total_weight;
+        const bool should_peek =
+            group < self->eligible + peeked_groups || group == self->default_group;
 
-        if (group >= self->eligible + peeked_groups && group != self->default_group)
+        if (!should_peek)
             continue;
-        all[count++] = group->candidates = jobq__txn_alloc(txn, sizeof(jobq__candidates));
+        group->candidates = jobq__txn_alloc(txn, sizeof(jobq__candidates));
+        all[count++] = group->candidates;
         if (!group->candidates)
             return;
         *group->candidates = (jobq__candidates){
@@ -263,8 +274,8 @@ static void read_candidates(stride_scheduler *self)
 }
 
 /* Stores what peeking has found, and sets the next round's lookahead to twice the number of jobs
- * and lanes that this round had to skip. The doubling gets past a long run of them in a few rounds.
- * It at most doubles the work, because each is skipped only once. */
+ * and lanes that this round had to skip. If 100 exports that cannot start are ahead of a job that
+ * can, that job is thus reached in a few rounds instead of 100. */
 static void finish_candidates(stride_scheduler *self)
 {
     int64_t skipped = 0;
@@ -341,8 +352,9 @@ static bool serve_by_peeking(stride_scheduler *self, eligible_group *group)
         return false;
     next = jobq__candidates_next(group->candidates, &may_be_unread);
     if (!next) {
-        /* A group that has used up the jobs that were read must not be overtaken. But if all of
-         * them were held back, very many more may be, so the other groups do not wait for it. */
+        /* The group has no candidate left, but may have unread jobs. If it has had jobs admitted,
+         * too few were read: stop, so that it is still first in the next round. If limits held back
+         * all its candidates, thousands more may follow, so go on with the other groups. */
         const bool needs_more_candidates = may_be_unread && group->has_admitted;
 
         remove_root(self);
@@ -360,6 +372,7 @@ static bool serve_by_peeking(stride_scheduler *self, eligible_group *group)
 static void serve_by_count(stride_scheduler *self, eligible_group *group)
 {
     advance_turn(self, group);
+    /* `arrived` and `taken` are the totals of the jobs that have entered and left that lane. */
     jobq__group_set_counts(group->state, group->state->arrived, group->state->taken + 1);
     admit_from_lane(self, group, &group->state->base);
 }
@@ -373,7 +386,9 @@ static void add_admissions_to_commit(const stride_scheduler *self, const jobq__g
             const jobq_admission admission = {
                 .group = jobq__lane_name(txn, group->name, lane->selectors),
                 .count = lane->admitting,
-                .mark = group->arrived, /* reported back if the lane has too few jobs */
+                /* If jobs were deleted and the store finds too few, it reports this total back, so
+                 * that a later round can correct the group's counts. */
+                .mark = group->arrived,
                 .flags = admission_flags(self, group, lane)};
 
             jobq__txn_admit(txn, &admission);

@@ -9,6 +9,9 @@
  * A tick that cannot be pushed now, for example because the queue is paused or full, is "held": the
  * schedule keeps it as its next tick, and a new timer tries again. The option `missed` then decides
  * about the ticks that have piled up.
+ *
+ * Two later sections handle rarer cases: the store's clock has stepped back, or a tick's job was
+ * dropped because the previous tick's job, with the same unique key, is still unfinished.
  */
 #include "orchestration/schedules/fire.h"
 
@@ -39,19 +42,25 @@ struct jobq__tick_result {
     int64_t first_ms, last_ms;     /* the first and last tick that this round has pushed */
 };
 
-/* What the round has read about the queue and the workers. Each part is read when first needed. */
+/* What all schedules of one round share. */
 typedef struct {
     jobq__txn *txn;
-    bool knows_queue, knows_workers;
-    bool is_queue_paused;
-    int64_t free_capacity;
+
+    /* Cached by read_queue_once: */
+    bool knows_queue, is_queue_paused;
+    int64_t free_capacity; /* how many more jobs fit into the queue; each push reduces it */
+
+    /* Cached by has_declaring_worker: */
+    bool knows_workers;
     const jobq_worker_record *workers;
+
+    /* Output: */
     const jobq__tick_result *results;
     char *warning;
     size_t warning_size;
 } tick_state;
 
-static void read_queue(tick_state *state)
+static void read_queue_once(tick_state *state)
 {
     jobq__txn *txn = state->txn;
     jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &txn->batch};
@@ -77,7 +86,8 @@ static void read_queue(tick_state *state)
                            counts.delayed - counts.blocked - counts.reserved - counts.dead;
 }
 
-/* A schedule that was declared in a worker's code runs only while such a worker is alive. */
+/* A schedule that was declared in a worker's code runs only while such a worker is alive. Each
+ * worker's record lists its declarations, as "NAME@HASH" of the schedule's definition. */
 static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedule)
 {
     jobq__txn *txn = state->txn;
@@ -97,7 +107,7 @@ static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule 
 {
     if (schedule->is_declared && !has_declaring_worker(state, schedule))
         return JOBQ__HELD_NOT_DECLARED;
-    read_queue(state);
+    read_queue_once(state);
     if (state->is_queue_paused)
         return JOBQ__HELD_QUEUE_PAUSED;
     return state->free_capacity <= 0 ? JOBQ__HELD_QUEUE_FULL : JOBQ__HELD_NO;
@@ -117,17 +127,28 @@ static void set_retry_timer(jobq__txn *txn, const jobq__schedule *schedule)
     jobq__timer_set(txn, jobq__schedule_timer(schedule->name, txn->now_ms + retry_ms));
 }
 
-/* Pushes the due ticks that the option `missed` selects, as far as there is room for them. */
+/* Applies the option `missed`. Suppose that an hourly schedule was due at 1:00, and it is now 3:30.
+ * This returns 1:00 for missed=all, 4:00 for missed=skip, and otherwise 3:00. */
+static int64_t first_tick_to_push(const jobq__schedule *schedule, const jobq__timing *timing,
+                                  int64_t now_ms)
+{
+    const int64_t tick_ms =
+        jobq__timing_skip_to_last(timing, schedule->next_ms, now_ms,
+                                  schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
+
+    if (schedule->missed == JOBQ__MISSED_SKIP && now_ms - tick_ms > MISSED_AFTER_MS)
+        return jobq__timing_next(timing, tick_ms);
+    return tick_ms;
+}
+
+/* Pushes due ticks while the queue and the commit have room. Then adds the outcome to
+ * state->results and sets the timer for the next tick. */
 static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jobq__timing *timing)
 {
     jobq__txn *txn = state->txn;
     jobq__tick_result *result = jobq__txn_alloc(txn, sizeof(*result));
-    int64_t tick_ms =
-        jobq__timing_skip_to_last(timing, schedule->next_ms, txn->now_ms,
-                                  schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
+    int64_t tick_ms = first_tick_to_push(schedule, timing, txn->now_ms);
 
-    if (schedule->missed == JOBQ__MISSED_SKIP && txn->now_ms - tick_ms > MISSED_AFTER_MS)
-        tick_ms = jobq__timing_next(timing, tick_ms);
     if (!result)
         return;
 
@@ -213,7 +234,7 @@ static void handle_timer(tick_state *state, jobq__timer timer)
     if (schedule.is_paused || schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
         return;
     if (!jobq__txn_has_room(txn)) {
-        jobq__timer_set(txn, timer);
+        jobq__timer_set(txn, timer); /* the commit is full, so leave this tick to the next round */
         return;
     }
     push_or_hold(state, &schedule);
@@ -243,44 +264,53 @@ static void correct_schedule(jobq__txn *txn, jobq_slice key)
     jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
 }
 
-/* If the store's clock has stepped back, the next ticks may be far in the future. This corrects all
- * schedules of the queue, one page per round. The stored `clock` has the latest time that was seen,
- * and the key at which an unfinished correction continues. */
+/* Corrects one page of schedules, as far as the commit has room. If some remain, requests another
+ * round and returns the key at which to continue. Otherwise it returns a NULL slice. */
+static jobq_slice correct_page(jobq__txn *txn, jobq_kv_range *page)
+{
+    size_t done = 0;
+
+    if (!jobq__txn_next_page(txn, page))
+        page->count = 0;
+    for (size_t i = 0; i < page->count; i++)
+        jobq__txn_prefetch(txn, page->items[i].key);
+    for (; done < page->count && jobq__txn_has_room(txn); done++)
+        correct_schedule(txn, page->items[done].key);
+    if (done == page->count && !page->more)
+        return jobq__slice(NULL, 0);
+
+    jobq__txn_wake_by(txn, txn->now_ms);
+    /* The next round repeats the last corrected schedule, which is harmless. */
+    return done > 0 ? page->items[done - 1].key : page->from;
+}
+
+/* If the store's clock is set back by a day, an hourly schedule would not run for a day. This
+ * corrects all schedules of the queue, one page per round. The stored `clock` has the latest time
+ * that was seen, and the key at which an unfinished correction continues. */
 static void correct_after_clock_change(jobq__txn *txn)
 {
     const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
     const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
-    jobq_kv_range page;
-    jobq_slice cursor;
-    size_t done = 0;
+    const bool is_continuing = !has_stepped_back && clock.cursor.p;
 
-    if (!has_stepped_back && !clock.cursor.p)
-        return;
-    page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
-    if (!has_stepped_back)
-        page.from = clock.cursor;
-    if (!jobq__txn_next_page(txn, &page))
-        page.count = 0;
-    for (size_t i = 0; i < page.count; i++)
-        jobq__txn_prefetch(txn, page.items[i].key);
-    for (cursor = page.from; done < page.count && jobq__txn_has_room(txn); done++) {
-        cursor = page.items[done].key; /* checking it again is harmless */
-        correct_schedule(txn, cursor);
+    if (has_stepped_back || is_continuing) {
+        jobq_kv_range page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
+        jobq_slice cursor;
+
+        if (is_continuing)
+            page.from = clock.cursor;
+        cursor = correct_page(txn, &page);
+        jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
     }
-
-    if (done < page.count || page.more)
-        jobq__txn_wake_by(txn, txn->now_ms);
-    else
-        cursor = jobq__slice(NULL, 0);
-    jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
 }
 
 /* ---- skipped runs ---------------------------------------------------------------------------- */
 
-/* A push "conflicts", and its tick is skipped, if an unfinished job has its unique key. Only the
- * commit's result shows that, when the schedule has already been stored as if the push had
- * succeeded. This function leaves a message in the queue's journal (event log), from which the next
- * round corrects the schedule's `skipped` and `last_ms`. */
+/* Suppose that a schedule's jobs have a unique key, and the job of 1:00 is still running at 2:00.
+ * The new push then "conflicts", and the store drops it. The round learns this only from the result
+ * of its commit, which has already stored last_ms = 2:00. This function therefore leaves a message
+ * in the queue's journal (event log). The next round reads the message, sets last_ms back to 1:00
+ * and counts the tick as skipped. */
 static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
@@ -341,6 +371,8 @@ static void report_skips(const jobq__tick_result *result, int64_t conflicts,
     listener(user_data, result->name, text);
 }
 
+/* Called after `txn` has committed. Tells the listener about skipped ticks, and stores the messages
+ * about conflicts in a second transaction. Returns whether it has stored any. */
 bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
                             jobq__skip_listener listener, void *user_data)
 {

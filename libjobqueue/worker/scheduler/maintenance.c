@@ -3,9 +3,12 @@
  * Schedules and runs the store's maintenance, which makes due delayed jobs ready ("promotes" them)
  * and requeues the jobs of workers whose lease has expired ("rescues" them).
  *
- * A rescue is deferred while the other worker may still renew its lease (core/rescue.h). Results go
- * into scheduler->input, from which policy.c selects the next actions. The watchdog is extended
- * before each store call, so that the supervising process does not kill this one as hung.
+ * After an outage of the store, the leases of healthy workers have expired too. A rescue is
+ * therefore "deferred" until those workers have had time to renew them (core/rescue.h).
+ *
+ * These functions write their results to scheduler->input, from which the worker's main loop
+ * chooses its next action (policy.c). They extend the watchdog before each store call, so that the
+ * supervising process does not kill this one as hung.
  */
 #include "worker/scheduler/maintenance.h"
 
@@ -14,7 +17,10 @@
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/outage.h"
 
-enum { MAINTAIN_LIMIT = 1000, MAINTAIN_AGAIN_MS = 200 /* after a run that did nothing */ };
+enum {
+    MAX_JOBS_PER_RUN = 1000,
+    IDLE_PAUSE_MS = 200 /* the minimum pause after a run that did nothing */
+};
 
 /* Schedules maintenance for next_due_ms (on the store's clock; 0 if nothing is due), but no later
  * than one lease period from now. Another worker may start and die in the meantime, and next_due_ms
@@ -31,15 +37,22 @@ static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
     scheduler->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at, JOBQ__DUE_NOW), latest);
 }
 
-/* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. The
- * report is incomplete if the exchange did not fetch from all ordinary queues or if a rescue is
- * deferred. An incomplete report may bring maintenance forward, but must not postpone it. */
+/* Whether a fetch has left out a queue that the worker serves. It may have asked for jobs from only
+ * some queues, from none, or from the internal queues of failure hooks (`failed` callbacks). */
+static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
+{
+    return scheduler->input.hooks.is_fetching || exchange->want == 0 ||
+           exchange->queue_count < scheduler->control->served_count;
+}
+
+/* Called after an exchange, the store call that acknowledges and fetches jobs. Its reply says when
+ * maintenance is next due, but may overlook a skipped queue or a deferred rescue. Such an
+ * incomplete reply may bring maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const int64_t before_ms = scheduler->input.deadlines.maintain_at_ms;
-    const bool is_incomplete = scheduler->input.hooks.is_fetching || exchange->want == 0 ||
-                               exchange->queue_count < scheduler->control->served_count ||
-                               scheduler->input.outage.rescue_deferred;
+    const bool is_incomplete =
+        has_skipped_queues(scheduler, exchange) || scheduler->input.outage.rescue_deferred;
 
     schedule_next_run(scheduler, exchange->next_due_ms);
     if (is_incomplete && before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
@@ -64,25 +77,47 @@ static int decide_rescue(jobq__scheduler *scheduler, bool *allowed)
     rc = jobq__rescue_check(&scheduler->worker->queue->rescue, scheduler->store, store_ms,
                             scheduler->queues, scheduler->worker->queue_count, &decision);
     scheduler->input.outage.rescue_deferred = decision.deferred;
+    /* A worker that would exit because its queues are empty stays for the pending rescue. */
     scheduler->input.limits.rescue_delays_exit = decision.wait_ms > 0;
     *allowed = decision.allowed;
     return rc;
+}
+
+/* Makes the worker look for the jobs that maintenance has made ready. */
+static void request_new_jobs(jobq__scheduler *scheduler)
+{
+    scheduler->active->reuse_until_ms = 0; /* drop the cached list of queues that have work */
+    jobq__scheduler_request_fetch(scheduler);
+    /* Failure hooks have separate queues. If a hook was waiting for a retry, poll those too. */
+    if (scheduler->hooks->retry_pending)
+        scheduler->input.hooks.poll = true;
+}
+
+static void schedule_after_run(jobq__scheduler *scheduler, const jobq_maintenance *result)
+{
+    const int64_t rescue_check_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
+
+    scheduler->maintenance->not_before_ms =
+        result->handled > 0 ? 0 : scheduler->now_ms + IDLE_PAUSE_MS;
+    schedule_next_run(scheduler, result->more ? result->now_ms : result->next_due_ms);
+    if (scheduler->input.outage.rescue_deferred &&
+        scheduler->input.deadlines.maintain_at_ms > rescue_check_ms)
+        scheduler->input.deadlines.maintain_at_ms = rescue_check_ms;
 }
 
 /* Runs maintenance once and schedules the next run. Returns the number of jobs handled, which is 0
  * after an error. */
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
-    /* When the store rescues a job, it counts a crash if the dead worker had reported the job as
-     * running, and otherwise a "stall", which does not use a try. stalls_per_crash consecutive
-     * stalls count as one crash.
-     *
-     * crash_entry is a template for the job's history entry about a crash. The driver completes it
-     * by inserting the dead worker's id between `head` and `tail`. */
     jobq__crash_entry crash_entry = {0};
-    jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
+    /* A rescued job that was known to be running counts as crashed. Any other has only "stalled",
+     * which uses no try until it has happened stalls_per_crash times in a row. */
+    jobq_maintenance params = {.limit = MAX_JOBS_PER_RUN,
+                               .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = decide_rescue(scheduler, &params.allow_rescue);
 
+    /* A crashed job gets a history entry. Only the driver knows the dead worker's id, so it builds
+     * the entry as head + id + tail. */
     jobq__crash_entry_init(&crash_entry, jobq__scheduler_store_now(scheduler));
     params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
     params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
@@ -95,18 +130,8 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     }
 
     jobq__scheduler_set_clock(scheduler, params.now_ms);
-    if (params.handled > 0) {
-        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
-        jobq__scheduler_request_fetch(scheduler);
-        /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
-        scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;
-    }
-
-    scheduler->maintenance->not_before_ms =
-        params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
-    schedule_next_run(scheduler, params.more ? params.now_ms : params.next_due_ms);
-    if (scheduler->input.outage.rescue_deferred &&
-        scheduler->input.deadlines.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
-        scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
+    if (params.handled > 0)
+        request_new_jobs(scheduler);
+    schedule_after_run(scheduler, &params);
     return params.handled;
 }

@@ -3,6 +3,9 @@
 
 The C library parses the arguments and runs the commands. Only `work` needs Python, for which the
 library calls back to import the application's Worker and to run it.
+
+Arguments that may contain a password are wrapped in Dsn, a str whose repr() hides the password from
+error reporters that record local variables.
 """
 from __future__ import annotations
 
@@ -46,7 +49,9 @@ def _import_worker(source: str) -> Worker | int:
         worker = operator.attrgetter(attribute)(module)
     except AttributeError:
         return _usage_error(f'--app: the module "{name}" has no attribute "{attribute}"')
-    if (adapter := sys.modules.get("jobqueue.celery")) and isinstance(worker, adapter.CeleryMixin):
+    # Celery is optional. An application that uses it has already imported these modules.
+    adapter = sys.modules.get("jobqueue.celery")
+    if adapter and isinstance(worker, adapter.CeleryMixin):
         try:
             worker = worker.create_worker()
         except sys.modules["celery.exceptions"].ImproperlyConfigured as error:
@@ -77,41 +82,43 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
     If `worker` is given, the `work` command runs it. To give an application its own command line,
     call sys.exit(jobqueue.console.run(sys.argv, worker)).
     """
-    given = worker  # load() may replace `worker`
+    worker_to_run = worker  # until load() imports one
 
     def load(source: str, dsn: str | None) -> _core.Worker | int:
         """Imports the worker of `--app`. Returns its C object, or an exit code after an error."""
-        nonlocal worker
+        nonlocal worker_to_run
         dsn = dsn and Dsn(dsn)
         _prepare_work(dsn)
         try:
             loaded = _import_worker(source)
         except BaseException as error:
-            watch_traceback(error)  # with --reload, fixing one of these files causes a restart
+            # With --reload, editing a file in the traceback or a loaded module causes a restart.
+            watch_traceback(error)
             raise
         finally:
             watch_loaded_modules()
         if isinstance(loaded, int):
             return loaded
-        worker = loaded
-        return worker._core
+        worker_to_run = loaded
+        return loaded._core
 
     def work(dsn: str | None, queues: list[str], overrides: Any) -> int:
         """Runs the given or loaded worker with the command's options. Returns the exit code."""
-        assert worker is not None
+        assert worker_to_run is not None
         dsn = dsn and Dsn(dsn)
-        if given is not None:
+        if worker is not None:  # otherwise load() has prepared the process
             _prepare_work(dsn)
             if dsn is not None:
-                given.queue.close()  # drops spare connections to the previous store
+                worker.queue.close()  # drops spare connections to the previous store
             watch_loaded_modules()
-        return _run_worker(worker, queues, overrides)
+        return _run_worker(worker_to_run, queues, overrides)
 
     argv = [Dsn(a) if isinstance(a, str) else a for a in (sys.argv if argv is None else argv)]
     runtime = f"python {platform.python_version()}"
-    if given is None:
-        return _core.console(argv, None, load, work, runtime, False)
-    return _core.console(argv, given._core, load, work, runtime, given._limits_per_child)
+    core_worker = None if worker is None else worker._core
+    # Whether --max-jobs and --max-time apply to each child process instead of the whole worker.
+    limits_per_child = worker is not None and worker._limits_per_child
+    return _core.console(argv, core_worker, load, work, runtime, limits_per_child)
 
 
 def _prepare_work(dsn: str | None) -> None:

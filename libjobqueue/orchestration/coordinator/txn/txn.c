@@ -4,8 +4,10 @@
  * schedules and flows.
  *
  * Reads are batched and cached: callers prefetch the keys that they will need, and the first
- * jobq__txn_get reads them all in one round trip. Writes, pushes and messages are collected in
- * memory, and jobq__txn_commit sends them as one atomic store call.
+ * jobq__txn_get reads them all in one round trip. Writes are collected in memory, and
+ * jobq__txn_commit sends them as one atomic store call. The same commit can push jobs, append
+ * messages to the queue's event log, and "move" (reorder) or "admit" (make ready) jobs that wait
+ * for a limit. txn.h documents each function.
  *
  * Isolation comes from the queue's "claim", a lock with a random token and an expiry time. A commit
  * fails if another process has taken the claim since.
@@ -264,7 +266,7 @@ static int execute_read(jobq__txn *txn, jobq_kv_read *read)
     for (size_t i = 0; i < read->range_count; i++)
         read->ranges[i] = *txn->unread_ranges[i];
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, read));
-    if (!txn->error && !read->busy)
+    if (!txn->error && !read->busy) /* busy: another process has the claim, so nothing was read */
         cache_read_results(txn, read);
     return txn->error;
 }
@@ -332,7 +334,8 @@ int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
     return 1;
 }
 
-/* Releases the claim of a transaction that failed, without applying its changes. */
+/* Releases the claim of a failed transaction with an empty commit. Every commit stores the queue's
+ * flags and wake time, so this one passes the values that were read with the claim. */
 static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
 {
     jobq_kv_commit release = {.queue = txn->queue,
@@ -347,6 +350,33 @@ static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
     jobq__error_restore(&cause);
 }
 
+/* Commits, or releases the claim if the changes cannot be applied. `claim_read` is the read that
+ * took the claim. The result is that of run_once. */
+static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
+{
+    bool may_have_failed_condition;
+    int rc;
+
+    if (txn->error) {
+        release_claim(txn, claim_read);
+        rc = txn->error;
+    } else {
+        rc = jobq__txn_commit(txn);
+    }
+    if (rc == JOBQ_EBUSY && txn->commit.no_wait) { /* another transaction has locked a row */
+        jobq__error_clear();
+        rc = JOBQ_COMMIT_CLAIM_LOST;
+    }
+
+    /* A commit can have the condition that one key still has an `expected` value. If that key is
+     * locked or has changed, the result is CLAIM_LOST although this process still has the claim.
+     * The claim also remains if the commit was rejected because the queue is full. */
+    may_have_failed_condition = rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p;
+    if (may_have_failed_condition || txn->commit.result == JOBQ_EFULL)
+        release_claim(txn, claim_read);
+    return rc;
+}
+
 /* Takes the claim, calls `change` and commits. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST
  * for any conflict with another process, after which the caller should try again. */
 static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void *),
@@ -355,7 +385,6 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     jobq_kv_read read = {.claim_ms = RUN_CLAIM_MS, .force = force};
     const int claimed = jobq__txn_try_claim(txn, &read);
     const int64_t old_wake_at_ms = txn->wake_at_ms;
-    int rc;
 
     if (claimed <= 0)
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
@@ -366,20 +395,7 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
      * then computes the real time from the timers. */
     if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
         txn->wake_at_ms = txn->now_ms;
-    if (txn->error)
-        release_claim(txn, &read);
-    rc = jobq__txn_commit(txn);                    /* only returns txn->error if that is set */
-    if (rc == JOBQ_EBUSY && txn->commit.no_wait) { /* a row is locked */
-        jobq__error_clear();
-        rc = JOBQ_COMMIT_CLAIM_LOST;
-    }
-
-    /* The claim is still ours if the store has rejected the commit because the queue is full, or
-     * because the `expected` key (a compare-and-set condition) was locked or has changed. */
-    if (txn->commit.result == JOBQ_EFULL ||
-        (rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p))
-        release_claim(txn, &read);
-    return rc;
+    return commit_or_release(txn, &read);
 }
 
 int jobq__txn_run(jobq__store *store, jobq_slice queue,
@@ -399,7 +415,8 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
         jobq__txn_free(&txn);
         if (rc != JOBQ_COMMIT_CLAIM_LOST)
             return rc;
-        /* Callers that take the claim from each other wait twice as long each time. */
+        /* Two slow callers could take the claim from each other forever. Each therefore doubles its
+         * total wait before it uses force again. */
         if (force)
             force_at_ms = now_ms + (now_ms - started_ms);
         jobq__fd_wait(/* only sleep */ -1, 1 + (int64_t)(jobq__rng_u64() % RUN_MAX_PAUSE_MS));

@@ -4,6 +4,10 @@
 -- 45000 if the worker has lost the job. p_seq is the job's primary key, and p_nonce is the random
 -- number that identifies its reservation.
 --
+-- An ordinary job needs only steps 1 to 3, which lock it and then keep or delete it. Steps 4 and 5
+-- let other jobs proceed that were waiting for this one. They are part of this procedure because
+-- they must commit or roll back with the completion.
+--
 -- ../schema.sql describes the columns, and ../queries/common.sql the names in braces.
 CREATE PROCEDURE jobqueue_done(
     p_seq BIGINT,
@@ -19,6 +23,7 @@ CREATE PROCEDURE jobqueue_done(
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
     DECLARE v_now BIGINT DEFAULT {now};
+    -- The shared fragment delete_attachments, in step 3, expects the primary key under this name.
     DECLARE v_seq BIGINT DEFAULT p_seq;
     DECLARE v_own_transaction, v_has_successor, v_has_attachments, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
@@ -35,9 +40,11 @@ BEGIN
         RESIGNAL;
     END;
 
+    -- Set a savepoint, or start a transaction if the caller has none.
     CALL jobqueue_begin(v_own_transaction);
 
-    -- Lock the job. If the reservation no longer exists, the variables stay NULL.
+    -- 1. Lock the job. While a job is reserved, state_or_worker is its worker's number instead of a
+    -- state. If the reservation no longer exists, the variables stay NULL.
     SELECT has_successor, queue, unique_key, history, group_name, admission, journaled,
         IF(journaled, id, NULL), IF(journaled, header, NULL), has_attachments
     INTO v_has_successor, v_queue, v_key, v_history, v_group, v_admission, v_journaled, v_id,
@@ -49,7 +56,7 @@ BEGIN
         SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'jobqueue: the lease of the job is lost';
     END IF;
 
-    -- Append to the history, and drop its oldest entry if it is full. Each entry is prefixed with
+    -- 2. Append to the history, and drop its oldest entry if it is full. Each entry starts with
     -- its length in four bytes. The loop counts the entries and finds the offset of the second.
     IF p_keep_ms > 0 AND p_history_entry IS NOT NULL THEN
         WHILE v_offset <= LENGTH(v_history) DO
@@ -63,7 +70,8 @@ BEGIN
             p_history_entry);
     END IF;
 
-    -- Keep the job as done, or delete it.
+    -- 3. Keep the job as done until the time `due`, or delete it. Either way, it gives up its
+    -- reservation (nonce), its unique key (key_state) and its share of any limits (admission).
     IF v_has_attachments AND (p_keep_ms <= 0 OR p_drop_body) THEN
         {delete_attachments};
         SET v_has_attachments = FALSE;
@@ -79,8 +87,10 @@ BEGIN
         DELETE FROM jobqueue_job WHERE seq = p_seq;
     END IF;
 
-    -- Pass the unique key to the job that waits for it (the successor). If that job is due and has
-    -- a group, it becomes blocked, that is, it waits for the group's limits.
+    -- 4. Pass the unique key on. A push cannot replace a job that is running, so it stores the new
+    -- job as a "successor" that waits for the key. The successor now becomes delayed or ready. If
+    -- it is due and has a group, such as a customer, it is "blocked" until the group's limits let
+    -- it run. Blocked jobs are sorted by block_key (the group), `rank` (the priority) and time.
     IF v_has_successor THEN
         SELECT group_name, `rank`, available_at,
             CASE WHEN available_at > v_now THEN {STATE_DELAYED}
@@ -90,9 +100,10 @@ BEGIN
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR}
         FOR UPDATE;
     END IF;
-    -- If the clock was set back, the group has blocked jobs with a time in the future. The
-    -- successor takes the latest such time so as not to overtake them. This is skipped under
-    -- SERIALIZABLE, where the read would block other pushes. MariaDB executes only the first
+
+    -- If a job of the group was blocked at 10:05 and the clock was then set back to 10:00, the
+    -- successor also gets the time 10:05, so that it does not overtake that job. This is skipped
+    -- under SERIALIZABLE, where the read would block other pushes. MariaDB executes only the first
     -- versioned comment, and MySQL only the second.
     IF v_successor_state = {STATE_BLOCKED} AND
         /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
@@ -112,16 +123,18 @@ BEGIN
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR};
     END IF;
 
-    -- Write events for the code that applies limits and advances batches and chains. The first says
-    -- that a job has ended that counted against a limit (admission) or whose end is awaited
-    -- (journaled). The second says that the successor is blocked. These inserts lock no row that
-    -- another transaction needs.
+    -- 5. Write to the journal, the event log from which workers apply limits and advance batches
+    -- and chains. These inserts lock no row that another transaction needs.
+    --
+    -- Report the job's end if it counted against a limit (v_admission), or if a batch or chain
+    -- waits for its result (v_journaled).
     IF v_admission <> 0 OR v_journaled THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
             old_admission = v_admission, event = IF(v_journaled, {JOB_EVENT_DONE}, 0),
             job_id = v_id, header = v_header, data = IF(v_journaled, p_result, NULL);
     END IF;
+    -- Report that the successor has begun to wait for its group's limits.
     IF v_successor_state = {STATE_BLOCKED} THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue, kind = {JOURNAL_ARRIVAL}, arrival_group = v_successor_group,

@@ -9,11 +9,17 @@
 -- in the order in which they will be admitted. Its scores are 0, so Redis orders the members by
 -- their bytes. A member consists of:
 --
---   group, a NUL byte, 0 for a job that goes first or else 1, 9 minus the priority (1 byte each),
---   available time, sequence number (8 bytes each, big-endian), job id
+--   group
+--   NUL              1 byte
+--   front or back    1 byte: 0 puts the job ahead of the rest of its group; normally 1
+--   9 - priority     1 byte
+--   available time   8 bytes, big-endian
+--   sequence number  8 bytes, big-endian
+--   job id
 --
--- A job "goes first" if it was put at the front of its group, for example because it had been
--- admitted before. Its record then has the marker GOES_FIRST in the field `time`.
+-- In a record (records.lua), `job` is the encoded job as it was pushed, and `meta` is its encoded
+-- counters, times and admission flags. A blocked job needs no timestamp in the field `time`, which
+-- instead holds the marker GOES_FIRST if the job is at the front of its group.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -68,11 +74,11 @@ local function visit_blocked(queue, from, to, count, visit)
     end
 end
 
--- Detects that the server's clock was set back. Jobs are blocked only once they are due, so their
--- available times are normally in the past. Returns the latest one among a group's jobs of one
--- priority if it is in the future, and otherwise 0.
+-- Returns the latest available time among a group's blocked jobs of one priority if that time is in
+-- the future, and otherwise 0. Jobs are blocked only once they are due, so a future time means that
+-- the server's clock was set back.
 local function latest_future_time(queue, group, priority)
-    -- The members of these jobs all start with this prefix, which the available time follows.
+    -- A member up to its available time: group, NUL, "back" and priority.
     local prefix = group .. struct.pack('BBB', 0, 1, JOBQ__TOP_PRIORITY - priority)
     local from = '[' .. prefix .. struct.pack('>i8', current_time() + 1)
     local to = '(' .. prefix .. '\127' -- above the first byte of any time
@@ -83,28 +89,32 @@ local function latest_future_time(queue, group, priority)
     return (struct.unpack('>i8', last, #prefix + 1))
 end
 
--- Blocks up to 1000 jobs, each a table with the fields `id`, `priority`, `meta` (encoded) and
--- `job`. A job that had been admitted loses its admission and goes to the front of its group.
+-- Blocks up to RDS_BATCH jobs. Each record has the fields `id`, `priority`, `meta` and `job`.
 local function block_jobs(queue, records)
     local ids, fields, members, arrivals = {}, {}, {}, {}
     local min_time = {} -- by priority and group
     for i, record in ipairs(records) do
         local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
-        record.priority = record.priority % RDS_PRIORITIES -- it may have been a stream number
+        -- For an admitted job, the caller may pass its stream's number: priority + RDS_PRIORITIES.
+        record.priority = record.priority % RDS_PRIORITIES
 
-        -- A job must not overtake earlier ones because the clock was set back.
+        -- If a job was blocked at 10:05 and the clock was then set back to 10:00, this job also
+        -- gets the time 10:05, so that it does not overtake the earlier one.
         local key = record.priority .. group
         min_time[key] = min_time[key] or latest_future_time(queue, group, record.priority)
         if min_time[key] > available_time_of(record.meta) then
             record.meta = with_available_time(record.meta, min_time[key])
         end
 
+        -- A job that had been admitted gives up its share of the limits. It has already waited for
+        -- its turn, so it goes to the front of its group.
         record.time = admission > 0 and GOES_FIRST or 0
         if admission > 0 then
             journal_change(queue, record.job, admission, 0)
             record.meta = with_admission(record.meta, 0)
         end
 
+        -- Collect the arguments: pairs of id and record for HSET, and of score and member for ZADD.
         ids[i], arrivals[group] = id, (arrivals[group] or 0) + 1
         fields[2 * i - 1], fields[2 * i] = id,
             encode_record(record.meta, record.priority, JOBQ_BLOCKED, 0, record.time, record.job)
@@ -116,7 +126,7 @@ local function block_jobs(queue, records)
 
     call('HSET', queue .. ':jobs', unpack(fields))
     call('ZADD', queue .. ':blocked', unpack(members))
-    call('HDEL', queue .. ':ids', unpack(ids))
+    call('HDEL', queue .. ':ids', unpack(ids)) -- :ids locates only ready and reserved jobs
     for group, count in pairs(arrivals) do
         journal_arrival(queue, group, count)
     end
@@ -125,7 +135,8 @@ end
 local last_sequence = {} -- by queue
 
 -- Returns a number that orders the jobs of a group that are pushed within one millisecond. A script
--- stores at most 1000 jobs, so it allocates all the numbers that it may need at once.
+-- stores at most RDS_BATCH jobs. Its first call adds that many to the queue's counter, and the
+-- script then owns the numbers above the new value: 3001 to 4000 if the counter has become 3000.
 local function next_sequence(queue)
     if not last_sequence[queue] then
         last_sequence[queue] = call('HINCRBY', queue .. ':coordinator', 'sequence', RDS_BATCH)
