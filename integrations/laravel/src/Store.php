@@ -45,11 +45,11 @@ final class Store
      * config/database.php before the service providers boot. Tenancy packages change it later, and the store must not
      * follow them.
      */
-    private readonly array $original;
+    private readonly array $bootConfig;
 
     public function __construct(private readonly Application $app)
     {
-        $this->original = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
+        $this->bootConfig = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
     }
 
     /**
@@ -59,29 +59,38 @@ final class Store
      */
     public function tenant(): array
     {
-        $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION_KEYS);
-        $changed = array_filter(
-            array_map($locate, config('database.connections')),
-            fn(array $location, $name) => $location !== $locate($this->original['connections'][$name] ?? null),
-            ARRAY_FILTER_USE_BOTH,
-        );
-        ksort($changed);
+        $changed = $this->changedLocations();
         // DB::connectUsing() and setTablePrefix() bypass the configuration.
         $name = $this->app['db']->getDefaultConnection();
         $default = $this->app['db']->connection($name);
-        $selected = $name === $this->original['default'] ? null : [$name, $default->getDatabaseName()];
+        $switchedDefault = $name === $this->bootConfig['default'] ? null : [$name, $default->getDatabaseName()];
 
-        return [config('cache.prefix'), $changed, $selected, $default->getTablePrefix()];
+        return [config('cache.prefix'), $changed, $switchedDefault, $default->getTablePrefix()];
+    }
+
+    /** The LOCATION_KEYS of each database connection in which they have changed since the boot, sorted by name. */
+    private function changedLocations(): array
+    {
+        $locationOf = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION_KEYS);
+        $changed = array_filter(
+            array_map($locationOf, config('database.connections')),
+            fn(array $location, $name) => $location !== $locationOf($this->bootConfig['connections'][$name] ?? null),
+            ARRAY_FILTER_USE_BOTH,
+        );
+        ksort($changed);
+
+        return $changed;
     }
 
     /** The name of the database connection that a queue connection takes its store from, if any. */
     public function databaseOf(#[\SensitiveParameter] array $config): ?string
     {
         $store = $config['store'] ?? 'database';
+        if (empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)) {
+            return $match[1] ?? $this->bootConfig['default'];
+        }
 
-        return empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)
-            ? $match[1] ?? $this->original['default']
-            : null;
+        return null;
     }
 
     /** Returns the store's DSN for the settings of a queue connection. */
@@ -111,7 +120,7 @@ final class Store
         throw Settings::invalid('store', $store, self::ALLOWED_STORES);
     }
 
-    /** The path of an SQLite store, or null for other stores. */
+    /** The path in "sqlite:PATH?OPTIONS" or "sqlite:///PATH?OPTIONS", or null for other stores. */
     public static function fileOf(#[\SensitiveParameter] string $dsn): ?string
     {
         return preg_match('~^sqlite:(?://(?=/))?([^?]+)~', $dsn, $match) ? rawurldecode($match[1]) : null;
@@ -125,26 +134,29 @@ final class Store
      */
     public function queueConnectionsOf(Connection $db): array
     {
-        $namespace = static fn(array $settings) => [
-            $settings['search_path'] ?? ($settings['schema'] ?? 'public'),
-            $settings['prefix'] ?? '',
-        ];
-        $belongs = function (#[\SensitiveParameter] array $config) use ($db, $namespace): bool {
-            $name = $this->databaseOf($config);
-            $original = self::expandUrl($this->original['connections'][$name ?? $this->original['default']]);
-            // This does not connect. The object only serves to compare the two DSNs.
-            $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->dsnOfConnection($name));
-
-            return $namespace($original) === $namespace($db->getConfig()) &&
-                QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
-        };
-
         // A missing extension or an invalid store is reported when the queue is used.
         return array_filter(
             $this->app['config']['queue.connections'],
             fn(#[\SensitiveParameter] $config) => ($config['driver'] ?? null) === 'jobqueue' &&
-                rescue(fn() => $belongs($config), report: false),
+                rescue(fn() => $this->storeBelongsTo($db, $config), report: false),
         );
+    }
+
+    /** Whether the store of a queue connection has the same database, schema and table prefix as $db has now. */
+    private function storeBelongsTo(Connection $db, #[\SensitiveParameter] array $queueConfig): bool
+    {
+        $name = $this->databaseOf($queueConfig);
+        $settingsAtBoot = self::expandUrl($this->bootConfig['connections'][$name ?? $this->bootConfig['default']]);
+        // This does not connect. The object only serves to compare the two DSNs.
+        $store = new \JobQueue\Queue($name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name));
+
+        return self::schemaAndPrefix($settingsAtBoot) === self::schemaAndPrefix($db->getConfig()) &&
+            QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
+    }
+
+    private static function schemaAndPrefix(#[\SensitiveParameter] array $settings): array
+    {
+        return [$settings['search_path'] ?? ($settings['schema'] ?? 'public'), $settings['prefix'] ?? ''];
     }
 
     /**
@@ -161,7 +173,7 @@ final class Store
 
     private function dsnOfConnection(string $name): string
     {
-        $connections = $this->original['connections'];
+        $connections = $this->bootConfig['connections'];
         $config = self::expandUrl(
             $connections[$name] ?? throw self::unknownConnection('database', $name, $connections),
         );
@@ -225,6 +237,25 @@ final class Store
 
     private static function mysql(#[\SensitiveParameter] array $config, string $host): string
     {
+        // For PDO, "localhost" means the default socket.
+        $socket = $config['unix_socket'] ?? '';
+        if (!$socket && $host === 'localhost') {
+            $socket = ini_get('pdo_mysql.default_socket');
+        }
+
+        return self::url(
+            'mysql',
+            $config,
+            $socket ? [] : [self::address($host, $config['port'] ?? null)],
+            [$config['database']],
+            ['socket' => $socket ?: null] + self::mysqlTls($config),
+        );
+    }
+
+    /** Returns the DSN's parameters for TLS, if any of PDO's SSL options turns it on. */
+    private static function mysqlTls(#[\SensitiveParameter] array $config): array
+    {
+        // The names of PDO's constants depend on the PHP version.
         $sslOption = static function (string $name) use ($config): mixed {
             $constant = Arr::first(
                 ["Pdo\\Mysql::ATTR_SSL_$name", "PDO::MYSQL_ATTR_SSL_$name"],
@@ -233,34 +264,23 @@ final class Store
 
             return $constant ? $config['options'][constant($constant)] ?? null : null;
         };
-        // For PDO, "localhost" means the default socket.
-        $socket = $config['unix_socket'] ?? '';
-        if (!$socket && $host === 'localhost') {
-            $socket = ini_get('pdo_mysql.default_socket');
+        $givenOptions = array_filter(array_map($sslOption, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
+        if ($givenOptions === []) {
+            return [];
         }
-        $usesTls = array_filter(array_map($sslOption, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
-        $tls = $usesTls
-            ? self::tls(
-                $sslOption('VERIFY_SERVER_CERT') ?? true,
-                $sslOption('CA'),
-                $sslOption('CERT'),
-                $sslOption('KEY'),
-            )
-            : [];
 
-        return self::url(
-            'mysql',
-            $config,
-            $socket ? [] : [self::address($host, $config['port'] ?? null)],
-            [$config['database']],
-            ['socket' => $socket ?: null] + $tls,
+        return self::tls(
+            $sslOption('VERIFY_SERVER_CERT') ?? true,
+            $sslOption('CA'),
+            $sslOption('CERT'),
+            $sslOption('KEY'),
         );
     }
 
     /** Returns the DSN for a Redis connection of config/database.php: a server, a socket, Sentinel or a cluster. */
     private function redis(string $name): string
     {
-        $all = $this->original['redis'];
+        $all = $this->bootConfig['redis'];
         $isCluster = !isset($all[$name]);
         $entry = $all[$name] ?? ($all['clusters'][$name] ?? null);
         if ($entry === null) {
@@ -268,30 +288,58 @@ final class Store
 
             throw self::unknownConnection('redis', $name, $known);
         }
-        $nodes = [];
-        // The entry is one node or a list. With array_map(), a stack trace would show their passwords as its arguments.
-        foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
-            $nodes[] = self::expandUrl($node);
-        }
+        $nodes = self::redisNodes($entry);
         // The order in which Laravel's connectors merge the settings.
         $options = array_merge(
             $all['options'] ?? [],
             $isCluster ? $all['clusters']['options'] ?? [] : [],
             $entry['options'] ?? [],
         );
-        // With Sentinel, the nodes are the sentinels, and Predis uses their login only for them.
         $isSentinel = ($options['replication'] ?? null) === 'sentinel';
+        $config = self::redisSettings($nodes[0], $options, $isSentinel);
+
+        return self::redisUrl($config, $nodes, $isSentinel, $isCluster);
+    }
+
+    /** Returns the settings of each server of a Redis connection. */
+    private static function redisNodes(#[\SensitiveParameter] mixed $entry): array
+    {
+        $nodes = [];
+        // The entry is one node or a list. With array_map(), a stack trace would show their passwords as its arguments.
+        foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
+            $nodes[] = self::expandUrl($node);
+        }
+
+        return $nodes;
+    }
+
+    /** Merges a connection's options with its first node, which supplies the login and database for all nodes. */
+    private static function redisSettings(
+        #[\SensitiveParameter] array $firstNode,
+        #[\SensitiveParameter] array $options,
+        bool $isSentinel,
+    ): array {
+        // With Sentinel, the nodes are the sentinels, and their login is not that of the Redis server.
         $config = array_merge(
             $options['parameters'] ?? [],
-            Arr::whereNotNull(Arr::except($nodes[0], $isSentinel ? ['username', 'password'] : [])),
+            Arr::whereNotNull(Arr::except($firstNode, $isSentinel ? ['username', 'password'] : [])),
             $options,
-            Arr::only($nodes[0], 'prefix'),
+            Arr::only($firstNode, 'prefix'),
         );
         if (is_array($config['password'] ?? null)) {
             // PhpRedis accepts [user, password] and [password].
             [$config['username'], $config['password']] = array_pad(array_values($config['password']), -2, null);
         }
 
+        return $config;
+    }
+
+    private static function redisUrl(
+        #[\SensitiveParameter] array $config,
+        #[\SensitiveParameter] array $nodes,
+        bool $isSentinel,
+        bool $isCluster,
+    ): string {
         $host = $config['host'] ?? '127.0.0.1';
         $parameters = ['prefix' => ($config['prefix'] ?? '') . 'jobqueue'];
         if (($config['scheme'] ?? null) === 'unix' || preg_match('~^(unix://)?/~', $host)) {
@@ -351,6 +399,7 @@ final class Store
         return $port && !preg_match('/:\d+$/', $host) ? "$host:$port" : $host;
     }
 
+    /** Builds "scheme://user:password@address,address/path?parameters". Only the login comes from $config. */
     private static function url(
         string $scheme,
         #[\SensitiveParameter] array $config,

@@ -37,13 +37,15 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /** Whether the running worker consumes a jobqueue transport. Otherwise this class does nothing. */
     private bool $active = false;
 
+    /** Whether the worker's message is being handled. Any dispatch during that time comes from a handler. */
+    private bool $isHandling = false;
+
     /**
-     * The acknowledgements that holdAcks() has delayed: the worker's callback, the message, and its error if any. It is
-     * null while no handler runs, which also tells a worker's dispatch from a nested one.
+     * The acknowledgements that holdAcks() has delayed: the worker's callback, the message, and its error if any.
      *
-     * @var list<array{AckStamp, Envelope, ?\Throwable}>|null
+     * @var list<array{AckStamp, Envelope, ?\Throwable}>
      */
-    private ?array $heldAcks = null;
+    private array $heldAcks = [];
 
     public function __construct(
         private readonly Connections $connections,
@@ -58,6 +60,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             WorkerRunningEvent::class => [['afterListeners', PHP_INT_MIN], ['keepAlive', PHP_INT_MIN]],
             WorkerMessageHandledEvent::class => ['afterListeners', PHP_INT_MIN],
             // Messenger sends the message to the failure transport at -100, which may use the same connection.
+            // Roll back just before and just after that listener.
             WorkerMessageFailedEvent::class => [
                 ['afterListeners', -99],
                 ['afterFailureTransport', -101],
@@ -72,10 +75,12 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         $names = $event->getWorker()->getMetadata()->getTransportNames();
         $this->active = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) !== [];
         if ($this->active) {
+            // A transaction that is older than the worker, such as one that wraps a test, must stay open.
             $this->connections->ignoreOpenTransactions();
         }
     }
 
+    /** Keeps the database server from closing the connections of an idle worker. */
     public function keepAlive(): void
     {
         if ($this->active) {
@@ -86,15 +91,20 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /** Rolls back what the listeners of $event have left open, and returns whether there was any transaction. */
     public function afterListeners(object $event): bool
     {
+        if (!$this->active) {
+            return false;
+        }
         // Between the messages of a busy worker, the entity managers are not cleared, because a batch handler may
         // still hold entities that it has not flushed.
-        return $this->active &&
-            $this->rollBack(clear: !($event instanceof WorkerRunningEvent) || $event->isWorkerIdle());
+        $isBetweenMessages = $event instanceof WorkerRunningEvent && !$event->isWorkerIdle();
+
+        return $this->rollBackAndReset(clear: !$isBetweenMessages) !== [];
     }
 
     /**
-     * Rolls back after Messenger has sent the message to the failure transport. That may discard the copy, so `failure`
-     * then makes the transport keep the original as a failed job.
+     * Rolls back after Messenger has copied a failed message to the failure transport. If that transport is a Doctrine
+     * table and a transaction was open, the rollback discards the copy, and the message would be lost. Setting
+     * JobStamp::$failure makes the jobqueue transport keep the original as a failed job instead of deleting it.
      */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
@@ -107,15 +117,15 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
-        $isNestedDispatch = $this->heldAcks !== null;
-        if (!$this->active || $isNestedDispatch || !$envelope->last(ConsumedByWorkerStamp::class)) {
+        if (!$this->active || $this->isHandling || !$envelope->last(ConsumedByWorkerStamp::class)) {
             return $stack->next()->handle($envelope, $stack);
         }
-        $this->heldAcks = [];
+        $this->isHandling = true;
         try {
             return $this->runHandlers($envelope, $stack);
         } finally {
-            $this->heldAcks = null;
+            $this->isHandling = false;
+            $this->heldAcks = [];
         }
     }
 
@@ -124,42 +134,62 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         try {
             $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
         } catch (\Throwable $e) {
-            $rolledBack = self::leftOpen($this->rollBack(clear: true)) !== [];
-            $this->releaseAcks(
-                $rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null,
-            );
-
-            // The rollback may have discarded the writes of handlers that succeeded. The original envelope lacks their
-            // HandledStamps, so the retry runs them again.
-            throw $rolledBack && $e instanceof HandlerFailedException
-                ? new HandlerFailedException($envelope, $e->getWrappedExceptions())
-                : $e;
+            throw $this->cleanUpAfterException($envelope, $e);
         }
-
-        $names = self::leftOpen($this->rollBack(clear: false));
-        $cause = $names ? new UncommittedTransaction(implode(', ', $names)) : null;
-        $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
-        $hadAcks = $this->releaseAcks($error);
-        // The messages of a batch get the error through their acknowledgements. Throwing too would fail one twice.
-        if ($error && !$hadAcks) {
-            throw $error;
-        }
+        $this->failIfUncommitted();
 
         return $result;
     }
 
+    /** Rolls back after a handler has thrown $e, and returns the exception to pass on to the worker. */
+    private function cleanUpAfterException(Envelope $original, \Throwable $e): \Throwable
+    {
+        $leftOpen = self::leftOpen($this->rollBackAndReset(clear: true));
+        if ($leftOpen === []) {
+            $this->releaseAcks(error: null);
+
+            return $e;
+        }
+        $this->releaseAcks(new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e));
+
+        // The rollback may have discarded the writes of handlers that succeeded. The original envelope lacks their
+        // HandledStamps, so the retry runs them again.
+        return $e instanceof HandlerFailedException
+            ? new HandlerFailedException($original, $e->getWrappedExceptions())
+            : $e;
+    }
+
+    /** Rolls back after the handlers have returned, and fails the message if they had left a transaction open. */
+    private function failIfUncommitted(): void
+    {
+        $leftOpen = self::leftOpen($this->rollBackAndReset(clear: false));
+        if ($leftOpen === []) {
+            $this->releaseAcks(error: null);
+
+            return;
+        }
+        $cause = new UncommittedTransaction(implode(', ', $leftOpen));
+        $error = new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause);
+        if ($this->heldAcks === []) {
+            throw $error;
+        }
+        // The messages of a batch get the error through their acknowledgements. Throwing too would fail one twice.
+        $this->releaseAcks($error);
+    }
+
     /**
-     * Rolls back the open transactions, and logs those that the application has left open.
+     * Rolls back the open transactions, resets the entity managers, and logs what the application has left open.
      *
-     * @param bool $clear whether the entity managers are cleared even if the application has left none open
+     * @param bool $clear whether the entity managers are cleared even if the application has left no transaction open
      * @return array<string, bool> by the name of each connection that was rolled back: true if the application began
      *     the transaction, false if Doctrine did because auto-commit is off
      */
-    private function rollBack(bool $clear): array
+    private function rollBackAndReset(bool $clear): array
     {
         $ended = $this->connections->rollBack();
-        $this->connections->resetManagers($clear || self::leftOpen($ended));
-        foreach (self::leftOpen($ended) as $name) {
+        $leftOpen = self::leftOpen($ended);
+        $this->connections->resetManagers($clear || $leftOpen !== []);
+        foreach ($leftOpen as $name) {
             $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', [
                 'connection' => $name,
             ]);
@@ -169,7 +199,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     }
 
     /**
-     * @param array<string, bool> $ended the result of rollBack()
+     * @param array<string, bool> $ended the result of rollBackAndReset()
      * @return list<string> the connections on which the application had begun the transaction
      */
     private static function leftOpen(array $ended): array
@@ -191,25 +221,20 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 
         return $envelope->with(
             new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
-                if ($this->heldAcks === null) {
-                    $stamp->ack($acked, $e);
-                } else {
+                if ($this->isHandling) {
                     $this->heldAcks[] = [$stamp, $acked, $e];
+                } else {
+                    $stamp->ack($acked, $e);
                 }
             }),
         );
     }
 
-    /**
-     * Passes the held acknowledgements to the worker, and returns whether there were any. An error turns them into
-     * failures.
-     */
-    private function releaseAcks(?\Throwable $error): bool
+    /** Passes the held acknowledgements to the worker. An $error turns them into failures. */
+    private function releaseAcks(?\Throwable $error): void
     {
-        foreach ($this->heldAcks ?? [] as [$stamp, $envelope, $e]) {
+        foreach ($this->heldAcks as [$stamp, $envelope, $e]) {
             $stamp->ack($error ? $envelope->withoutAll(HandledStamp::class) : $envelope, $e ?? $error);
         }
-
-        return (bool) $this->heldAcks;
     }
 }

@@ -23,23 +23,29 @@
 enum { PAGE_LIMIT = 1000, MAX_PAGES = 100 };
 
 typedef struct {
-    const jobq_record *job;
+    const jobq_record *job; /* the job that needs the key */
     int pages_left;
     char *owner; /* receives the owner's id */
 } key_search;
+
+static bool is_other_job_with_key(const jobq_record *other, const jobq_record *job)
+{
+    return other->unique.p && jobq__slice_equal(other->unique, job->unique) &&
+           !jobq__slice_equal(other->id, job->id);
+}
 
 /* Returns 1, which ends the search, if the owner was found or the page limit is reached. */
 static int search_page(void *context, const jobq_batch *page)
 {
     key_search *search = context;
 
-    for (const jobq_record *other = page->first; other; other = other->next)
-        if (other->unique.p && jobq__slice_equal(other->unique, search->job->unique) &&
-            !jobq__slice_equal(other->id, search->job->id) && other->id.n < JOBQ_ID_SIZE) {
+    for (const jobq_record *other = page->first; other; other = other->next) {
+        if (is_other_job_with_key(other, search->job) && other->id.n < JOBQ_ID_SIZE) {
             memcpy(search->owner, other->id.p, other->id.n);
             search->owner[other->id.n] = '\0';
             return 1;
         }
+    }
     return --search->pages_left == 0;
 }
 
@@ -91,15 +97,12 @@ static failure_group group_by_code(const char *const *ids, size_t n, const int *
     return group;
 }
 
-/* Appends the formatted text and the number of further ids to `message`, unless the group is
- * empty. */
+/* Appends the formatted text and the number of further ids to `message`. */
 static void append_clause(char *message, const failure_group *group, const char *fmt, ...)
 {
     size_t n = strlen(message);
     va_list args;
 
-    if (!group->first)
-        return;
     snprintf(message + n, MESSAGE_SIZE - n, "%s", n ? "; " : "");
     n = strlen(message);
     va_start(args, fmt);
@@ -111,22 +114,30 @@ static void append_clause(char *message, const failure_group *group, const char 
                  jobq__plural((int64_t)group->more));
 }
 
-/* JOBQ_ENOTFOUND has several causes, so this looks the id up again. It may be unknown, belong to a
- * job in another state, or name a flow (a chain, batch or graph), which stands for its dead
- * jobs. */
+/* The id of a flow (a chain, batch or graph) stands for its dead jobs. Says why none was used. */
+static void explain_skipped_flow(jobq_queue *queue, char *message, const failure_group *group)
+{
+    const char *id = group->first;
+    jobq_flow_status flow;
+    const bool has_dead_jobs =
+        jobq_queue_find_flow(queue, id, strlen(id), &flow) == 0 && flow.dead > 0;
+
+    if (has_dead_jobs && (flow.state == JOBQ_FLOW_CANCELLED || flow.state == JOBQ_FLOW_ABANDONED))
+        append_clause(message, group, "flow \"%s\" is %s, which is final; create a new flow", id,
+                      jobq_flow_state_name(flow.state));
+    else
+        append_clause(message, group, "flow \"%s\" has no dead jobs", id);
+}
+
+/* A job in the wrong state, such as a running one that was to be retried, gets JOBQ_ENOTFOUND just
+ * as an unknown id does. This looks the id up again to tell them apart. */
 static void explain_not_found(jobq_queue *queue, char *message, const failure_group *group)
 {
     const char *id = group->first;
-    const bool is_flow = jobq_id_is_flow(id, strlen(id));
-    jobq_flow_status flow;
     jobq_info *job = NULL;
 
-    if (is_flow && jobq_queue_find_flow(queue, id, strlen(id), &flow) == 0 && flow.dead > 0 &&
-        (flow.state == JOBQ_FLOW_CANCELLED || flow.state == JOBQ_FLOW_ABANDONED))
-        append_clause(message, group, "flow \"%s\" is %s, which is final; create a new flow", id,
-                      jobq_flow_state_name(flow.state));
-    else if (is_flow)
-        append_clause(message, group, "flow \"%s\" has no dead jobs", id);
+    if (jobq_id_is_flow(id, strlen(id)))
+        explain_skipped_flow(queue, message, group);
     else if (jobq_queue_find(queue, id, strlen(id), &job) < 0)
         append_clause(message, group, "no job has the id \"%s\"", id);
     else
@@ -142,11 +153,37 @@ static void explain_pending_undos(jobq_queue *queue, char *message, const failur
     const char *id = group->first;
     char member[JOBQ_ID_SIZE];
 
-    if (id && jobq_id_is_flow(id, strlen(id))) {
+    if (jobq_id_is_flow(id, strlen(id))) {
         jobq__find_undeletable_member(queue, id, member);
         id = member;
     }
     append_clause(message, group, JOBQ__PENDING_UNDOS_TEXT " (job \"%s\")", id);
+}
+
+/* A job is not retried if it would not run anyway, for example because its batch is cancelled. */
+static void explain_would_not_run(jobq_queue *queue, char *message, const failure_group *group)
+{
+    char reason[JOBQ_SKIP_REASON_SIZE];
+
+    jobq__retry_explain(queue, group->first, reason);
+    append_clause(message, group, "%s", reason);
+}
+
+/* Sets `owner` to the job that has the unique key of the job `id`, or to "" if that is unknown. */
+static void find_owner(jobq_queue *queue, const char *id, char owner[JOBQ_ID_SIZE])
+{
+    if (jobq_queue_key_owner(queue, id, strlen(id), owner) < 0)
+        owner[0] = '\0';
+}
+
+static void explain_conflict(char *message, const failure_group *group, const char *owner)
+{
+    if (*owner)
+        append_clause(message, group, "job \"%s\" skipped: its unique key is in use by job \"%s\"",
+                      group->first, owner);
+    else
+        append_clause(message, group, "job \"%s\" skipped: its unique key is in use by another job",
+                      group->first);
 }
 
 int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
@@ -159,30 +196,29 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group with_undos = group_by_code(ids, n, results, JOBQ_EINCOMPLETE);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
-    explain_pending_undos(queue, message, &with_undos);
-    if (would_not_run.first) {
-        char reason[JOBQ_SKIP_REASON_SIZE];
-
-        jobq__retry_explain(queue, would_not_run.first, reason);
-        append_clause(message, &would_not_run, "%s", reason);
-    }
-    if (conflicts.first &&
-        jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
-        owner[0] = '\0';
+    if (with_undos.first)
+        explain_pending_undos(queue, message, &with_undos);
+    if (would_not_run.first)
+        explain_would_not_run(queue, message, &would_not_run);
+    if (conflicts.first)
+        find_owner(queue, conflicts.first, owner);
     if (unknown.first)
         explain_not_found(queue, message, &unknown);
+    if (expired.first)
+        append_clause(message, &expired,
+                      "job \"%s\" skipped: its retention (keep_dead) has expired", expired.first);
+    if (conflicts.first)
+        explain_conflict(message, &conflicts, owner);
     jobq__error_clear(); /* the lookups above may have failed */
-    append_clause(message, &expired, "job \"%s\" skipped: its retention (keep_dead) has expired",
-                  expired.first);
-    append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
-                  conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
 
-    /* The error is JOBQ_EEXISTS only if unique keys were the only cause. */
+    /* The message has all causes, and the first of them decides the error's code. */
     if (with_undos.first)
         return jobq__error_set(JOBQ_EINCOMPLETE, "%s", message);
-    if (would_not_run.first || unknown.first || expired.first)
-        return jobq__error_set(would_not_run.first ? JOBQ_EINVAL : JOBQ_ENOTFOUND, "%s", message);
-    return conflicts.first
-               ? jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", message)
-               : 0;
+    if (would_not_run.first)
+        return jobq__error_set(JOBQ_EINVAL, "%s", message);
+    if (unknown.first || expired.first)
+        return jobq__error_set(JOBQ_ENOTFOUND, "%s", message);
+    if (conflicts.first) /* the caller can read the owner's id from the error */
+        return jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", message);
+    return 0;
 }

@@ -40,20 +40,23 @@ static const jobq_state action_order[STAGES] = {
     JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 
 struct jobq_scan {
-    jobq_queue *handle;
-    jobq__selection selection;
+    jobq_queue *handle;        /* the connection to the store */
+    jobq__selection selection; /* the parsed filter */
     jobq_scan_options options;
     bool is_for_action;
     char **names; /* of all queues; loaded when first needed */
     size_t name_count;
-    int64_t started_ms, scanned, pages_loaded;
+    int64_t started_ms; /* the start of the time budget */
+    int64_t scanned;    /* the number of jobs that were tested */
+    int64_t pages_loaded;
     bool is_stopped; /* by the time budget */
     bool has_read_history;
     int error;
 
     /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
     size_t stage;
-    char queue[JOBQ_SCAN_QUEUE_SIZE], store_cursor[JOBQ_LIST_CURSOR_MAX + 1];
+    char queue[JOBQ_SCAN_QUEUE_SIZE];
+    char store_cursor[JOBQ_LIST_CURSOR_MAX + 1];
     size_t page_size; /* of the next page */
     jobq_list *page;
     size_t index; /* of the next job in the page */
@@ -61,7 +64,7 @@ struct jobq_scan {
     jobq_info *job;                     /* the one that jobq_scan_next has returned */
     char before[JOBQ_SCAN_CURSOR_SIZE]; /* the cursor that continues with `job` */
     char after[JOBQ_SCAN_CURSOR_SIZE];  /* the cursor that continues after it */
-    jobq__history_index summaries; /* of the queue of the last retained done job that matched */
+    jobq__history_index summaries;      /* a cache; see index_summaries */
 };
 
 /* ---- the position ---------------------------------------------------------------------------- */
@@ -71,12 +74,20 @@ static jobq_state current_state(const jobq_scan *scan)
     return (scan->is_for_action ? action_order : listing_order)[scan->stage];
 }
 
-/* Whether this stage has a waiting state and the filter asks for "retrying" jobs. Those can be
- * ready, delayed or blocked, but the store returns them as one list. The scan reads it in the stage
- * of the delayed jobs, and skips the other two. A custom test (`selects`) replaces the filter. */
+/* Whether the caller has replaced the filter with a callback that tests each job. */
+static bool has_custom_test(const jobq__selection *selection)
+{
+    return selection->selects != NULL;
+}
+
+/* Whether this stage's state is covered by the store's list of "retrying" jobs, which wait for
+ * another attempt. That single list has ready, delayed and blocked jobs. If the filter asks for
+ * them, the scan reads the list in the delayed stage, and skips the ready and blocked stages. */
 static bool lists_retries(const jobq_scan *scan)
 {
-    return (JOBQ_STATE_BIT(current_state(scan)) & JOBQ__ANY_WAITING) && !scan->selection.selects &&
+    const bool is_waiting_state = JOBQ_STATE_BIT(current_state(scan)) & JOBQ__ANY_WAITING;
+
+    return is_waiting_state && !has_custom_test(&scan->selection) &&
            jobq__filter_selects_retries(&scan->selection.filter);
 }
 
@@ -136,7 +147,7 @@ static bool iterates_queues(const jobq_scan *scan)
 /* Sets scan->queue to the next name. Returns false after the last one, or on an error. */
 static bool move_to_next_queue(jobq_scan *scan)
 {
-    if (scan->options.next_queue)
+    if (scan->options.next_queue) /* the caller knows which queues have jobs */
         return scan->options.next_queue(scan->options.user_data, current_state(scan), scan->queue);
     if (!scan->names)
         scan->error = jobq_queue_names(scan->handle, &scan->names, &scan->name_count);
@@ -156,6 +167,7 @@ static void free_page(jobq_scan *scan)
     scan->index = 0;
 }
 
+/* Moves to the start of the next queue or, if this stage has no further queue, the next stage. */
 void jobq_scan_skip_queue(jobq_scan *scan)
 {
     free_page(scan);
@@ -171,34 +183,44 @@ void jobq_scan_skip_queue(jobq_scan *scan)
 static int load_summaries(jobq_scan *scan)
 {
     /* Read small pages until the scan has seen as many jobs as the caller expects to need. */
-    const bool is_short = (size_t)scan->scanned < scan->options.expected;
+    const bool wants_small_page = (size_t)scan->scanned < scan->options.expected;
 
     scan->has_read_history = true;
     return jobq__history_list(scan->handle, scan->selection.filter.queue, scan->store_cursor,
-                              is_short, &scan->page);
+                              wants_small_page, &scan->page);
 }
 
-/* Keeps a retained job from being returned a second time. Returns 0 if its summary matches the
- * filter, since the previous stage has then returned it. Otherwise returns 1 or an error code. */
-static int is_first_occurrence(jobq_scan *scan, const jobq_record *job)
+/* Makes scan->summaries hold the history of `queue`, for lookups by job id. */
+static int index_summaries(jobq_scan *scan, jobq_slice queue)
+{
+    const bool is_first_load = !scan->summaries.queue.p;
+    int rc;
+
+    if (jobq__slice_equal(scan->summaries.queue, queue))
+        return 0;
+    rc = jobq__history_index_load(&scan->summaries, scan->handle, queue);
+    /* Restart the time budget once. Otherwise each call could spend its whole budget on loading the
+     * summaries, and never advance. */
+    if (is_first_load)
+        scan->started_ms = jobq__clock_mono_ms();
+    return rc;
+}
+
+/* Returns 1 if this is a retained job that the summary stage has already returned, 0 if not, or an
+ * error code. */
+static int was_returned_as_summary(jobq_scan *scan, const jobq_record *job)
 {
     jobq__ended_attempt summary;
-    int rc = 0;
+    int rc;
 
     if (scan->stage <= SUMMARY_STAGE || scan->selection.omits_summaries)
-        return 1;
-    if (!jobq__slice_equal(scan->summaries.queue, job->queue)) {
-        const bool is_first = !scan->summaries.queue.p;
-
-        rc = jobq__history_index_load(&scan->summaries, scan->handle, job->queue);
-        /* Restart the time budget once. Otherwise each call could spend all of it on loading the
-         * summaries, and never advance. */
-        if (is_first)
-            scan->started_ms = jobq__clock_mono_ms();
-    }
-    if (rc == 0 && jobq__history_index_find(&scan->summaries, job->id, &summary))
-        rc = jobq__summary_matches(&scan->selection, &summary);
-    return rc < 0 ? rc : !rc;
+        return 0;
+    rc = index_summaries(scan, job->queue);
+    if (rc < 0)
+        return rc;
+    if (!jobq__history_index_find(&scan->summaries, job->id, &summary))
+        return 0;
+    return jobq__summary_matches(&scan->selection, &summary);
 }
 
 /* Replaces the current summary with the whole job, if that is retained. */
@@ -210,7 +232,7 @@ static int load_retained(jobq_scan *scan)
 
     if (!stored)
         return rc;
-    if (stored->record->body.n == 0)
+    if (stored->record->body.n == 0) /* without a payload, only the summary has the arguments */
         jobq__info_copy_arguments(stored, scan->job);
     jobq_info_free(scan->job);
     scan->job = stored;
@@ -218,6 +240,11 @@ static int load_retained(jobq_scan *scan)
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
+
+static bool has_next_page(const jobq_scan *scan)
+{
+    return jobq_list_next(scan->page) != NULL; /* the cursor of that page */
+}
 
 static size_t next_page_size(const jobq_scan *scan)
 {
@@ -230,7 +257,8 @@ static size_t next_page_size(const jobq_scan *scan)
     return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
 }
 
-/* Whether the filter tests a part of a job that jobq_list_params.keys_only leaves out. */
+/* Whether the filter tests a job's options, payload, error or history. The cheapest kind of page
+ * (keys_only) leaves those out. */
 static bool tests_details(const jobq_filter *filter)
 {
     return filter->tag || filter->arg || filter->key || filter->search || filter->worker ||
@@ -242,6 +270,7 @@ static int load_page(jobq_scan *scan)
     const jobq_filter *filter = &scan->selection.filter;
     const jobq_state state = current_state(scan);
     const bool keys_only = scan->selection.needs_only_ids && !tests_details(filter);
+    const bool searches_payloads = filter->search && !filter->hide_payloads;
     const jobq_list_params listing = {
         .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : filter->queue),
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? filter->group : NULL),
@@ -252,12 +281,12 @@ static int load_page(jobq_scan *scan)
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
         .keys_only = keys_only,
-        .omits_large = !keys_only && scan->options.omits_payloads &&
-                       (!filter->search || filter->hide_payloads)};
+        .omits_large = !keys_only && scan->options.omits_payloads && !searches_payloads};
+    /* Unlike jobq__list_read, jobq__list_load adds details for display. */
     const int rc = scan->is_for_action ? jobq__list_read(scan->handle, &listing, &scan->page)
                                        : jobq__list_load(scan->handle, &listing, &scan->page);
 
-    if (jobq_list_next(scan->page))
+    if (has_next_page(scan))
         scan->page_size = next_page_size(scan);
     return rc;
 }
@@ -285,7 +314,7 @@ static void advance_page(jobq_scan *scan)
 {
     /* The next queue is due after a queue's last page, and before a stage's first queue. */
     const bool needs_next_queue =
-        scan->page ? !jobq_list_next(scan->page) : iterates_queues(scan) && !scan->queue[0];
+        scan->page ? !has_next_page(scan) : iterates_queues(scan) && !scan->queue[0];
 
     if (needs_next_queue) {
         jobq_scan_skip_queue(scan);
@@ -303,37 +332,60 @@ static void advance_page(jobq_scan *scan)
 
 /* ---- iterating ------------------------------------------------------------------------------- */
 
-/* Returns 1 if the job matches, 0 if not, or an error code. A page may omit large payloads. If the
- * payload is needed to test an argument, or to show the arguments of a match, this reads the job
- * again into *whole_out, which the caller must free. */
-static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
-{
-    const char *arg = scan->selection.filter.arg;
-    int rc;
+/* The three test_* functions return 1 if the job matches, 0 if not, or an error code. A page may
+ * omit large payloads. If a payload is needed, they read the job again into *whole_out, which the
+ * caller must free. */
 
-    if (lists_retries(scan) && !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
-        return 0;
-    if (!arg || !jobq__info_needs_body(job, arg)) {
-        rc = jobq__selection_matches(&scan->selection, job, scan->handle->store);
-        if (rc <= 0 || scan->is_for_action || !jobq__info_needs_body(job, NULL))
-            return rc;
-    }
-    rc = jobq__info_reload(scan->handle, job->record, /* omits_large */ false, whole_out);
-    if (*whole_out && !scan->is_for_action)
+static int test_reloaded_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
+{
+    int rc = jobq__info_reload(scan->handle, job->record, /* omits_large */ false, whole_out);
+
+    if (!*whole_out)
+        return rc;            /* an error, or the job has left this state meanwhile */
+    if (!scan->is_for_action) /* a listing shows what a blocked job waits for */
         rc = jobq__explain_blocked_jobs(scan->handle, whole_out, 1);
-    if (rc < 0 || !*whole_out)
+    if (rc < 0)
         return rc;
     return jobq__selection_matches(&scan->selection, *whole_out, scan->handle->store);
+}
+
+static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
+{
+    const char *wanted_argument = scan->selection.filter.arg; /* such as "user_id=42" */
+    int matches;
+
+    /* The list of retrying jobs mixes three states, of which the caller may want only some. */
+    if (lists_retries(scan) && !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
+        return 0;
+    if (wanted_argument && jobq__info_needs_body(job, wanted_argument))
+        return test_reloaded_job(scan, job, whole_out);
+
+    matches = jobq__selection_matches(&scan->selection, job, scan->handle->store);
+    /* A listing shows the arguments of each match, which may also need the payload. */
+    if (matches > 0 && !scan->is_for_action && jobq__info_needs_body(job, NULL))
+        return test_reloaded_job(scan, job, whole_out);
+    return matches;
+}
+
+static int test_job_unless_duplicate(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
+{
+    const int matches = test_job(scan, job, whole_out);
+    int is_duplicate;
+
+    if (matches <= 0)
+        return matches;
+    is_duplicate = was_returned_as_summary(scan, job->record);
+    if (is_duplicate < 0)
+        return is_duplicate;
+    return !is_duplicate;
 }
 
 /* Moves past a job of the page, and makes it the current job if it matches. */
 static void consume_job(jobq_scan *scan, const jobq_info *job)
 {
     jobq_info *whole = NULL;
-    int matches = test_job(scan, job, &whole);
+    const int matches = test_job_unless_duplicate(scan, job, &whole);
 
-    if (matches > 0)
-        matches = is_first_occurrence(scan, job->record);
     if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
         write_cursor(scan, scan->before);
@@ -355,7 +407,8 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
  * none after it can match either. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
-    return job->state == JOBQ_DEAD && !selection->selects && selection->filter.newer_than_ms &&
+    return job->state == JOBQ_DEAD && !has_custom_test(selection) &&
+           selection->filter.newer_than_ms &&
            job->died_at_ms <= selection->until_ms - selection->filter.newer_than_ms;
 }
 
@@ -414,11 +467,12 @@ int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter, const jobq_sca
     jobq__selection selection;
     int rc = jobq__selection_parse(filter, JOBQ_ANY_STATE, &selection);
 
+    /* A job's age is measured up to until_ms, the store's time at the start of the scan. */
     if (rc == 0 && (selection.filter.older_than_ms || selection.filter.newer_than_ms))
         rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &selection.until_ms));
-    return rc < 0
-               ? rc
-               : jobq__scan_open(queue, &selection, options, /* is_for_action */ false, scan_out);
+    if (rc < 0)
+        return rc;
+    return jobq__scan_open(queue, &selection, options, /* is_for_action */ false, scan_out);
 }
 
 int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)

@@ -68,93 +68,114 @@ static const struct {
 
 typedef struct {
     jobq__table table;
-    int listed_state;         /* the jobq_state of all listed jobs, or SEVERAL_STATES */
-    jobq_workers *workers;    /* loaded for the first running job */
-    bool may_have_prefetched; /* a job is reserved, but not known to have started */
+    int listed_state;          /* the jobq_state of all listed jobs, or SEVERAL_STATES */
+    jobq_workers *workers;     /* loaded for the first running job */
+    bool has_unknown_run_time; /* a job is reserved, but not known to have started */
 } job_table;
 
-static void begin_table(job_table *t, jobq__cli *cli, int listed_state)
+static void begin_table(job_table *jobs, jobq__cli *cli, int listed_state)
 {
-    *t = (job_table){.listed_state = listed_state};
-    jobq__table_begin(&t->table, cli, "ID", "QUEUE", "NAME", "?STATE",
+    *jobs = (job_table){.listed_state = listed_state};
+    jobq__table_begin(&jobs->table, cli, "ID", "QUEUE", "NAME", "?STATE",
                       listed_state == JOBQ_DEAD ? ">ATTEMPTS" : ">ATTEMPT", ">SIZE",
                       time_columns[listed_state].title, "?REASON", "?WORKER", "?PRIORITY", "?GROUP",
                       "?KEPT UNTIL", "?ARGUMENTS", "?TAGS", "?LAST ERROR", (char *)NULL);
 }
 
-/* Returns the STATE cell, which is empty if all listed jobs have the same state. A running job
- * always has one, with its run time if known. For that, this loads t->workers and updates
- * t->may_have_prefetched. */
-static const char *format_state(job_table *t, jobq__cli *cli, const jobq_info *info)
+/* Returns how long a reserved job has been running according to its worker's last heartbeat, or a
+ * negative number if that is unknown. Loads the workers on first use. */
+static int64_t load_running_ms(job_table *jobs, jobq__cli *cli, const jobq_info *info)
 {
-    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
-    int64_t ms;
-
-    if (state != JOBQ_RESERVED)
-        return t->listed_state == SEVERAL_STATES ? jobq_state_name(state) : "";
-    if (!t->workers && jobq__cli_prints_text(cli))
-        jobq_queue_workers(cli->queue, &t->workers); /* after a failure, the time is unknown */
-    ms = jobq__running_ms(t->workers, info);
-    t->may_have_prefetched |= ms < 0;
-    return ms < 0 ? "running" : jobq__cli_format(cli, "running %s", jobq__cli_duration(cli, ms));
+    if (!jobs->workers && jobq__cli_prints_text(cli))
+        jobq_queue_workers(cli->queue, &jobs->workers); /* after a failure, the time is unknown */
+    return jobq__running_ms(jobs->workers, info);
 }
 
+/* The cell is empty if all listed jobs have the same state, unless they are running. */
+static void add_state_cell(job_table *jobs, jobq__cli *cli, const jobq_info *info)
+{
+    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
+    const char *text = "";
+
+    if (state == JOBQ_RESERVED) {
+        const int64_t running_ms = load_running_ms(jobs, cli, info);
+
+        if (running_ms < 0) {
+            text = "running";
+            jobs->has_unknown_run_time = true;
+        } else {
+            text = jobq__cli_format(cli, "running %s", jobq__cli_duration(cli, running_ms));
+        }
+    } else if (jobs->listed_state == SEVERAL_STATES) {
+        text = jobq_state_name(state);
+    }
+    jobq__table_add(&jobs->table, text);
+}
+
+/* Returns the first tags, such as "a,b,c,...". */
 static const char *format_tags(jobq__cli *cli, const jobq_info *info)
 {
     enum { TAGS_SHOWN = 3 };
-    const char *list = "", *tag;
-    size_t n;
+    const char *list = "";
 
-    for (size_t i = 0; i <= TAGS_SHOWN && (tag = jobq_info_tag(info, i, &n)) != NULL; i++) {
-        tag = i < TAGS_SHOWN ? jobq__cli_sanitize_n(cli, tag, n) : "...";
-        list = i ? jobq__cli_format(cli, "%s,%s", list, tag) : tag;
+    for (size_t i = 0; i <= TAGS_SHOWN; i++) {
+        size_t n;
+        const char *tag = jobq_info_tag(info, i, &n);
+        const char *shown;
+
+        if (!tag)
+            break;
+        shown = i < TAGS_SHOWN ? jobq__cli_sanitize_n(cli, tag, n) : "...";
+        list = i ? jobq__cli_format(cli, "%s,%s", list, shown) : shown;
     }
     return list;
 }
 
 /* Adds the cells in the order of begin_table's titles. A column that does not matter for the listed
  * state gets empty cells, which hides it. */
-static void add_row(job_table *out, jobq__cli *cli, const jobq_info *info)
+static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info)
 {
     const long long priority = jobq_info_number(info, JOBQ_INFO_PRIORITY);
-    const int listed_state = out->listed_state;
-    jobq__table *t = &out->table;
+    const int listed_state = jobs->listed_state;
+    jobq__table *table = &jobs->table;
 
-    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_ID));
-    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
-    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
-    jobq__table_add(t, format_state(out, cli, info));
-    jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
-    jobq__table_add(t, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
-    jobq__table_add(t, jobq__job_time(cli, info, time_columns[listed_state].field));
-    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_REASON));
+    jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_ID));
+    jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
+    jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_NAME));
+    add_state_cell(jobs, cli, info);
+    jobq__table_add_int(table, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
+    jobq__table_add(table, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
+    jobq__table_add(table, jobq__job_time(cli, info, time_columns[listed_state].field));
+    jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_REASON));
+    jobq__table_add(table, listed_state == JOBQ_RESERVED
+                               ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
+                               : "");
+    jobq__table_add(table, listed_state == JOBQ_READY && priority
+                               ? jobq__cli_format(cli, "%lld", priority)
+                               : "");
     jobq__table_add(
-        t, listed_state == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY) : "");
+        table, listed_state == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP) : "");
     jobq__table_add(
-        t, listed_state == JOBQ_READY && priority ? jobq__cli_format(cli, "%lld", priority) : "");
-    jobq__table_add(t, listed_state == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP)
-                                                    : "");
-    jobq__table_add(
-        t, listed_state == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
-    jobq__table_add(t, jobq__summarize_arguments(cli, info));
-    jobq__table_add(t, listed_state == SEVERAL_STATES || listed_state == JOBQ_DEAD
-                           ? ""
-                           : format_tags(cli, info));
-    jobq__table_add(t, format_last_error(cli, info));
+        table, listed_state == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
+    jobq__table_add(table, jobq__summarize_arguments(cli, info));
+    jobq__table_add(table, listed_state == SEVERAL_STATES || listed_state == JOBQ_DEAD
+                               ? ""
+                               : format_tags(cli, info));
+    jobq__table_add(table, format_last_error(cli, info));
 }
 
-static void end_table(job_table *t, jobq__cli *cli)
+static void end_table(job_table *jobs, jobq__cli *cli)
 {
-    jobq__table_end(&t->table);
-    jobq_workers_free(t->workers);
-    if (t->may_have_prefetched && jobq__cli_prints_text(cli))
+    jobq__table_end(&jobs->table);
+    jobq_workers_free(jobs->workers);
+    if (jobs->has_unknown_run_time && jobq__cli_prints_text(cli))
         jobq__cli_notice(
             cli,
             "a running job has no time until a heartbeat reports its start; it may be prefetched");
 }
 
-/* Prints a page, beginning with `job`. It reads one job more than it prints, so that the scan knows
- * whether a next page exists. */
+/* Prints a page, beginning with `job`, which the caller has already read from the scan. It reads
+ * one job more than it prints, so that the scan knows whether a next page exists. */
 static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
 {
     const char *state_name = cli->parsed.filter.state;
@@ -162,19 +183,19 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     const int listed_state =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
     int64_t failed_undos = 0;
-    job_table t;
+    job_table jobs;
 
-    begin_table(&t, cli, listed_state);
+    begin_table(&jobs, cli, listed_state);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
-        add_row(&t, cli, job);
+        add_row(&jobs, cli, job);
         failed_undos += strcmp(jobq__job_string(cli, job, JOBQ_INFO_REASON), "undo_failed") == 0;
         jobq__json_open(cli->json, NULL, '{');
         jobq__job_json(cli->json, job);
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
-    end_table(&t, cli);
+    end_table(&jobs, cli);
     /* An undo reverses a completed step of a job that has failed, like a saga's compensation. */
     if (failed_undos > 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli,
@@ -183,7 +204,16 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
                          (long long)failed_undos, cli->program);
 }
 
-/* Implements --breakdown. The parameters are those of list_jobs. */
+static void print_empty_page(jobq__cli *cli, const char *notice)
+{
+    if (jobq__cli_prints_json(cli))
+        puts("{\"jobs\":[],\"next\":null}");
+    else
+        jobq__cli_notice(cli, "%s", notice);
+}
+
+/* Implements --breakdown, which prints grouped counts of the matching jobs instead of a list. If no
+ * job matches, prints `empty_notice` and returns `empty_code`. */
 static int show_breakdown(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const int64_t count = jobq__print_breakdown(cli);
@@ -203,7 +233,8 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     const jobq_scan_options options = {.after = parsed->after,
                                        .expected = (size_t)parsed->limit + 1,
                                        .omits_payloads = !parsed->json};
-    const jobq_info *job;
+    const jobq_info *first_job;
+    bool has_jobs;
     jobq_scan_result result;
     jobq_scan *scan;
     const int code = jobq__cli_open(cli);
@@ -216,11 +247,12 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 
     if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
         return jobq__cli_fail(cli);
-    job = jobq_scan_next(scan);
-    if (job)
-        print_page(cli, scan, job);
+    first_job = jobq_scan_next(scan);
+    has_jobs = first_job != NULL;
+    if (has_jobs)
+        print_page(cli, scan, first_job);
     rc = jobq_scan_finish(scan, &result);
-    if (job)
+    if (has_jobs) /* result.next is the cursor of the next page, or "" */
         jobq__json_string(cli->json, "next", *result.next ? result.next : NULL);
     if (rc < 0)
         return jobq__cli_fail(cli);
@@ -228,13 +260,11 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     if (*result.next && !parsed->json)
         jobq__cli_notice(cli, "--breakdown groups these jobs; for the next page, use --after=%s",
                          result.next);
-    if (!job && jobq__cli_prints_json(cli))
-        puts("{\"jobs\":[],\"next\":null}");
-    else if (!job)
-        jobq__cli_notice(cli, "%s", empty_notice);
+    if (!has_jobs)
+        print_empty_page(cli, empty_notice);
     if (result.has_read_history)
         print_history_range(cli, parsed->filter.queue);
-    return job ? JOBQ__EXIT_OK : empty_code;
+    return has_jobs ? JOBQ__EXIT_OK : empty_code;
 }
 
 static bool selects_all_dead_jobs(const jobq__cli_args *parsed)
@@ -244,22 +274,18 @@ static bool selects_all_dead_jobs(const jobq__cli_args *parsed)
     return state && strcmp(state, "dead") == 0 && !parsed->has_filter && !parsed->after;
 }
 
-int jobq__cmd_jobs(jobq__cli *cli)
+/* Implements "jobs [QUEUE]". `queue` is NULL without that argument. */
+static int list_queue(jobq__cli *cli, const char *queue)
 {
-    const char *queue = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
     jobq_filter *filter = &cli->parsed.filter;
-
-    if (queue && strncmp(queue, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0) {
-        if (cli->parsed.breakdown)
-            return jobq__cli_usage(
-                cli, "--breakdown does not apply to a flow; use \"show\" for its counts");
-        return jobq__flow_list_members(cli);
-    }
 
     if (queue && filter->queue)
         return jobq__cli_usage(cli, "specify either QUEUE or --queue, not both");
     if (queue)
         filter->queue = queue;
+
+    /* A plain "jobs mail" lists the ready jobs, whereas a search such as "jobs mail --tag=vip"
+     * covers all states. has_filter is set by any filter option except --state. */
     if (queue && !cli->parsed.has_filter) {
         if (!filter->state)
             filter->state = "ready";
@@ -272,6 +298,19 @@ int jobq__cmd_jobs(jobq__cli *cli)
     if (selects_all_dead_jobs(&cli->parsed))
         return list_jobs(cli, "no dead jobs", JOBQ__EXIT_OK);
     return list_jobs(cli, "no jobs match", JOBQ__EXIT_FAILED);
+}
+
+int jobq__cmd_jobs(jobq__cli *cli)
+{
+    const char *argument = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
+
+    if (argument && strncmp(argument, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0) {
+        if (cli->parsed.breakdown)
+            return jobq__cli_usage(
+                cli, "--breakdown does not apply to a flow; use \"show\" for its counts");
+        return jobq__flow_list_members(cli);
+    }
+    return list_queue(cli, argument);
 }
 
 /* ---- show ------------------------------------------------------------------------------------ */

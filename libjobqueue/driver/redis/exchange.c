@@ -19,6 +19,11 @@
  * A second round trip gives back jobs if steps 4 and 5 together returned too many, or reads the
  * streams of lower precedence if they returned too few.
  *
+ * An rds_fetch (exchange.h) holds the progress of one exchange, and reserve.c updates it from each
+ * reply. store->direct outlasts the call: each exchange chooses the stream for the next direct
+ * read. For example, a worker that has just filled its batch from "mail" at priority 0 reads that
+ * stream directly next time, and reserve.lua only checks that nothing more urgent has arrived.
+ *
  * The "range" is the part of the worker's queue list that one call of reserve.lua covers. On a
  * single server it is the whole list. On a Cluster a script can access only one queue, so the range
  * advances by one queue per round trip.
@@ -72,20 +77,23 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     rds_conn *conn = &store->conn;
     const jobq_exchange *exchange = fetch->exchange;
     const size_t range_size = fetch->range_end - fetch->range_start;
+    /* Jobs that were rescued from a dead worker have a limit of their own. */
+    const size_t want_rescued = exchange->want_rescued - fetch->rescued_count;
+    /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
+    const int64_t direct_key_index =
+        read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0;
+    const bool wants_status = exchange->status != NULL;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, exchange->queues + fetch->range_start,
-                             range_size,
-                             /* argc */ 11);
+                             range_size, /* argc */ 11);
     add_lease_args(store, exchange);
     jobq__redis_add_int(conn, (int64_t)want);
-    jobq__redis_add_int(conn, (int64_t)(exchange->want_rescued - fetch->rescued_count));
+    jobq__redis_add_int(conn, (int64_t)want_rescued);
     jobq__redis_add_int(conn, (int64_t)remaining_bytes(fetch));
-    /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
-    jobq__redis_add_int(
-        conn, read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0);
+    jobq__redis_add_int(conn, direct_key_index);
     jobq__redis_add_int(conn, store->direct.stream);
-    jobq__redis_add_int(conn, store->started_at_ms);
-    jobq__redis_add_int(conn, exchange->status != NULL);
+    jobq__redis_add_int(conn, store->started_at_ms); /* when Redis started */
+    jobq__redis_add_int(conn, wants_status);
 }
 
 static void add_direct_read(const rds_fetch *fetch)
@@ -93,7 +101,7 @@ static void add_direct_read(const rds_fetch *fetch)
     rds_store *store = fetch->store;
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_command(conn, "XREADGROUP GROUP workers", 6);
+    jobq__redis_begin_command(conn, "XREADGROUP GROUP workers", /* argc */ 6);
     jobq__redis_add_consumer(store, fetch->exchange->worker);
     jobq__redis_add_string(conn, "COUNT");
     jobq__redis_add_int(conn, (int64_t)jobq__redis_direct_read_count(fetch));
@@ -103,7 +111,7 @@ static void add_direct_read(const rds_fetch *fetch)
     jobq__redis_add_string(conn, ">");
 }
 
-/* ---- the exchange ---------------------------------------------------------------------------- */
+/* ---- choosing the direct read ---------------------------------------------------------------- */
 
 static bool can_read_directly(const rds_fetch *fetch)
 {
@@ -113,13 +121,16 @@ static bool can_read_directly(const rds_fetch *fetch)
     const bool is_in_range =
         direct->queue >= fetch->range_start && direct->queue < fetch->range_end;
 
+    /* script_only is set while a queue has large jobs, or jobs that workers have returned. A plain
+     * read could neither limit the bytes nor let the returned jobs go first. */
     if (!direct->known || direct->script_only)
         return false;
     return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
 }
 
-/* Decodes one character of fetch->streams_in_use: '0' to '9' are the streams 0 to 9, and 'A' to 'J'
- * are 10 to 19. Returns -1 for any other character. */
+/* reserve.lua reports which streams each queue uses as a string, fetch->streams_in_use[queue]. This
+ * decodes one character: '0' to '9' are the streams 0 to 9, and 'A' to 'J' are 10 to 19. Returns -1
+ * for any other character. */
 static int stream_of(char code)
 {
     if (code >= 'A' && code < 'A' + RDS_PRIORITIES)
@@ -140,13 +151,28 @@ static bool has_lower_stream(const rds_fetch *fetch)
     const rds_direct_stream *direct = &fetch->store->direct;
 
     for (size_t i = direct->queue; i < fetch->range_end; i++) {
-        const char *p = fetch->streams_in_use[i].p;
+        const char *codes = fetch->streams_in_use[i].p;
 
         for (size_t k = 0; k < fetch->streams_in_use[i].n; k++)
-            if (i > direct->queue || precedence(stream_of(p[k])) < precedence(direct->stream))
+            if (i > direct->queue || precedence(stream_of(codes[k])) < precedence(direct->stream))
                 return true;
     }
     return false;
+}
+
+/* Returns the stream of lowest precedence among those that a queue uses, or -1 if it uses none. */
+static int lowest_stream(jobq_slice streams_in_use)
+{
+    const char *codes = streams_in_use.p;
+    int lowest = -1;
+
+    for (size_t i = 0; i < streams_in_use.n; i++) {
+        const int stream = stream_of(codes[i]);
+
+        if (stream >= 0 && (lowest < 0 || precedence(stream) < precedence(lowest)))
+            lowest = stream;
+    }
+    return lowest;
 }
 
 /* Selects the stream for the next direct read. After a full batch it is the stream of the last job.
@@ -169,17 +195,24 @@ static void choose_direct_stream(rds_fetch *fetch)
         direct->stream = fetch->last_stream;
         return;
     }
-    for (size_t i = fetch->exchange->queue_count; i-- > 0 && !direct->known;)
-        for (size_t k = 0; k < fetch->streams_in_use[i].n; k++) {
-            int stream = stream_of(((const char *)fetch->streams_in_use[i].p)[k]);
+    for (size_t queue = fetch->exchange->queue_count; queue-- > 0;) {
+        const int stream = lowest_stream(fetch->streams_in_use[queue]);
 
-            if (stream >= 0 &&
-                (!direct->known || precedence(stream) < precedence(direct->stream))) {
-                direct->known = true;
-                direct->queue = i;
-                direct->stream = (uint8_t)stream;
-            }
+        if (stream >= 0) {
+            direct->known = true;
+            direct->queue = queue;
+            direct->stream = (uint8_t)stream;
+            return;
         }
+    }
+}
+
+/* ---- further round trips --------------------------------------------------------------------- */
+
+static void set_range_to_queue(rds_fetch *fetch, size_t queue)
+{
+    fetch->range_start = queue;
+    fetch->range_end = queue + 1;
 }
 
 /* Copies fetch->streams_in_use out of the replies, which the next round trip frees. */
@@ -216,7 +249,7 @@ static int finish_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_d
     if (rc < 0)
         return rc;
     if (fetch->surplus_count) {
-        fetch->exhausted = false;
+        fetch->exhausted = false; /* the jobs that are given back will be ready */
         rc = copy_streams_in_use(fetch);
     }
     if (jobq__redis_requeue_surplus(fetch) < 0)
@@ -239,7 +272,7 @@ static int reserve_from_later_queues(rds_fetch *fetch)
         rc = copy_streams_in_use(fetch);
         if (rc < 0)
             return rc;
-        fetch->range_start = fetch->range_end++; /* on a Cluster, one queue at a time */
+        set_range_to_queue(fetch, fetch->range_end);
         read_directly = can_read_directly(fetch);
         add_reserve_script(fetch, fetch->exchange->want - fetch->count, read_directly);
         if (read_directly)
@@ -248,7 +281,7 @@ static int reserve_from_later_queues(rds_fetch *fetch)
         rc = rc ? rc : finish_queue_range(fetch, replies, read_directly);
     }
     if (fetch->range_end < fetch->exchange->queue_count)
-        fetch->exhausted = false;
+        fetch->exhausted = false; /* the unread queues may have jobs */
     return rc;
 }
 
@@ -262,14 +295,12 @@ static int read_status_of_later_queues(rds_fetch *fetch)
     int rc;
 
     for (size_t i = first; i < end; i++) {
-        fetch->range_start = i;
-        fetch->range_end = i + 1;
+        set_range_to_queue(fetch, i);
         add_reserve_script(fetch, /* want */ 0, /* read_directly */ false);
     }
     rc = jobq__redis_flush(fetch->store, &replies, RDS_IDEMPOTENT);
     for (size_t i = first; i < end && rc == 0; i++) {
-        fetch->range_start = i;
-        fetch->range_end = i + 1;
+        set_range_to_queue(fetch, i);
         rc = jobq__redis_read_reserved(fetch, replies[i - first]);
     }
     return rc;
@@ -285,10 +316,14 @@ static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directl
         rc = reserve_from_later_queues(fetch);
     if (rc == 0 && wants_jobs)
         choose_direct_stream(fetch);
-    if (rc == 0 && fetch->exchange->status && (!wants_jobs || fetch->count < fetch->exchange->want))
-        rc = read_status_of_later_queues(fetch);
-    return rc;
+    if (rc != 0 || !fetch->exchange->status)
+        return rc;
+    if (wants_jobs && fetch->count >= fetch->exchange->want)
+        return 0; /* a full batch is not delayed by a round trip for the status */
+    return read_status_of_later_queues(fetch);
 }
+
+/* ---- the first round trip -------------------------------------------------------------------- */
 
 /* Pipelines a read of the control version (a counter that changes with every pause, resume, restart
  * or cancel request) and the first reservation. If there are no queues, TIME replaces the
@@ -310,14 +345,15 @@ static void add_first_reads(const rds_fetch *fetch, bool read_directly)
 /* Reads the replies to add_first_reads(), and completes the reservation. */
 static int process_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
-    rds_iter iter = {replies[1], 0};
+    rds_iter time_reply = {replies[1], 0};
 
     if (replies[0]->type == RDS_ERROR)
         return jobq__redis_reply_error(fetch->store, replies[0]);
     fetch->store->control_version = jobq__redis_to_int(replies[0]);
     if (fetch->exchange->queue_count > 0)
         return finish_fetch(fetch, replies + 1, read_directly);
-    jobq__redis_merge_due_time(fetch, jobq__redis_next_time(&iter), /* due_ms */ 0);
+    /* Without queues, there is only the server's time to store in fetch->now_ms. */
+    jobq__redis_merge_due_time(fetch, jobq__redis_next_time(&time_reply), /* due_ms */ 0);
     return 0;
 }
 
@@ -337,17 +373,18 @@ static int read_running_stored(rds_fetch *fetch, rds_reply **replies, size_t cou
 static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *batch)
 {
     jobq_exchange *exchange = fetch->exchange;
-    const size_t scripts = settle_scripts + jobq__redis_add_set_running(fetch->store, exchange,
-                                                                        &exchange->running_stored);
-    bool read_directly = can_read_directly(fetch);
-    rds_reply **replies;
-    size_t commands;
+    const bool read_directly = can_read_directly(fetch);
+    const size_t read_commands = read_directly ? 3 : 2; /* steps 3 and 4, and perhaps 5 */
+    size_t running_scripts, commands;
+    rds_reply **replies, **running_replies, **read_replies;
     struct jobq_error cause;
     int rc;
 
+    running_scripts =
+        jobq__redis_add_set_running(fetch->store, exchange, &exchange->running_stored);
     fetch->streams_in_use = RDS_NEW_ARRAY(fetch->store, jobq_slice, exchange->queue_count);
     add_first_reads(fetch, read_directly);
-    commands = scripts + (read_directly ? 3 : 2); /* see add_first_reads() */
+    commands = settle_scripts + running_scripts + read_commands;
     commands += jobq__redis_end_idle(fetch->store);
     replies = RDS_NEW_ARRAY(fetch->store, rds_reply *, commands);
     if (!replies || !fetch->streams_in_use)
@@ -358,17 +395,19 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
     if (rc < 0)
         return rc;
 
+    running_replies = replies + settle_scripts;
+    read_replies = running_replies + running_scripts;
     rc = jobq__redis_read_settle_replies(fetch, batch, replies);
     exchange->settled = rc == 0;
     if (rc == 0)
-        rc = read_running_stored(fetch, replies + settle_scripts, scripts - settle_scripts);
+        rc = read_running_stored(fetch, running_replies, running_scripts);
     if (rc == 0)
-        return process_first_replies(fetch, replies + scripts, read_directly);
+        return process_first_replies(fetch, read_replies, read_directly);
 
     jobq__error_save(&cause);
     /* The call has failed, but the same pipeline may have reserved jobs. Read them, so that
      * jobq__redis_exchange() can requeue them. */
-    process_first_replies(fetch, replies + scripts, read_directly);
+    process_first_replies(fetch, read_replies, read_directly);
     return jobq__error_restore(&cause);
 }
 
@@ -380,8 +419,8 @@ static int init_fetch(rds_fetch *fetch)
 
     fetch->queues_hash = hash_queues(exchange);
     fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
-    fetch->exhausted = true;
-    if (exchange->out) {
+    fetch->exhausted = true; /* until a reply shows that ready jobs remain */
+    if (exchange->out) {     /* a failure restores the caller's list of jobs to this state */
         fetch->first_before = exchange->out->first;
         fetch->last_before = exchange->out->last;
         fetch->count_before = exchange->out->count;
@@ -394,16 +433,28 @@ static int init_fetch(rds_fetch *fetch)
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
 
-/* If the reservation started a lease or used a new queue, updates the local copy of the lease and
- * the server's list of the worker's queues. A lease that had expired is restarted in all of those
- * queues, so that the worker is alive in every queue or in none. */
+/* Pipelines a restart of the worker's lease in every queue that this connection has served. */
+static void add_lease_restarts(rds_store *store, const jobq_exchange *exchange)
+{
+    const rds_names *queues = &store->local.queues;
+
+    for (size_t i = 0; i < queues->count; i++) {
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1,
+                                 /* argc */ 2);
+        jobq__redis_add_slice(&store->conn, exchange->worker);
+        jobq__redis_add_int(&store->conn, exchange->lease_ms);
+    }
+}
+
+/* reserve.lua may have given the worker a new lease (lease_started), or extended its lease to a
+ * further queue (joined_queue). This updates the two other records of that: this process's copy of
+ * the lease, and the server's list of the worker's queues. */
 static int sync_lease(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
     const jobq_exchange *exchange = fetch->exchange;
     rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
     const rds_names *queues = &store->local.queues;
-    bool had_expired;
     int rc;
 
     if (!worker)
@@ -411,14 +462,12 @@ static int sync_lease(rds_fetch *fetch)
     if (!fetch->lease_started && !fetch->joined_queue &&
         worker->stored_queue_count == queues->count)
         return 0;
-    had_expired = fetch->lease_started && worker->until_ms > 0;
-    for (size_t i = 0; had_expired && i < queues->count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1,
-                                 /* argc */ 2);
-        jobq__redis_add_slice(&store->conn, exchange->worker);
-        jobq__redis_add_int(&store->conn, exchange->lease_ms);
-    }
+
     if (fetch->lease_started) {
+        const bool replaces_expired_lease = worker->until_ms > 0;
+
+        if (replaces_expired_lease) /* the worker must be alive in all its queues or in none */
+            add_lease_restarts(store, exchange);
         worker->lease_ms = exchange->lease_ms;
         worker->until_ms = fetch->now_ms + exchange->lease_ms;
     }
@@ -429,6 +478,8 @@ static int sync_lease(rds_fetch *fetch)
     worker->stored_queue_count = rc == 0 ? queues->count : 0;
     return rc;
 }
+
+/* ---- the entry point ------------------------------------------------------------------------- */
 
 /* Returns when the caller should next run maintenance. An exchange that reads no queues (for
  * example, because all are paused) learns no new time, so the last known one is used. */

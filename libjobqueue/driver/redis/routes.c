@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the queue of a job id. A generated id contains a tag, a short hash of its queue's name
+ * Finds the queue of a job id. Redis keys are per queue, so an operation such as "cancel these ids"
+ * first calls jobq__redis_find_queues, and then jobq__redis_call_routes to run its script on them.
+ *
+ * An id that the library has generated contains a tag, a short hash of its queue's name
  * (driver/queue_tag.h). The Redis hash {prefix}:tags maps tags to queue names. Every other id has
  * a route: an entry in {prefix}:routes that names its queue.
  *
@@ -22,14 +25,14 @@ int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, r
     rds_iter iter;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_FIND_QUEUES, NULL, 0, n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FIND_QUEUES, NULL, 0, /* argc */ n);
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_slice(&store->conn, ids[i]);
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
 
-    reply = replies[pipelined];
+    reply = replies[pipelined]; /* a flat list of pairs: an index into `ids`, and a queue's name */
     out->queues.count = reply->count / 2;
     out->queues.names = RDS_NEW_ARRAY(store, jobq_slice, out->queues.count);
     out->id_index = RDS_NEW_ARRAY(store, size_t, out->queues.count);
@@ -48,26 +51,58 @@ int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, r
     return 0;
 }
 
-/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. The
- * queue names in `routes` are set to NULL to mark them as done. */
-static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_call *call,
-                        size_t *order)
+/* Removes every candidate that has the same queue as candidate number `first`, by setting its name
+ * to NULL. Writes the indexes of their ids to `id_indexes`, and returns their number. */
+static size_t take_ids_of_queue(rds_routes *routes, size_t first, size_t *id_indexes)
 {
-    jobq_slice *queues = routes->queues.names;
+    const jobq_slice queue = routes->queues.names[first];
+    size_t count = 0;
+
+    for (size_t i = first; i < routes->queues.count; i++) {
+        jobq_slice *candidate = &routes->queues.names[i];
+
+        if (candidate->p && jobq__slice_equal(*candidate, queue)) {
+            id_indexes[count++] = routes->id_index[i];
+            candidate->p = NULL;
+        }
+    }
+    return count;
+}
+
+/* Pipelines one script per queue. `send_order` receives the indexes of the ids as they are sent.
+ * For example, if the ids 0 and 2 are in "mail" and id 1 is in "video", it becomes {0, 2, 1}. */
+static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_call *call,
+                        size_t *send_order)
+{
+    size_t sent = 0;
 
     for (size_t i = 0; i < routes->queues.count; i++) {
-        const jobq_slice queue = queues[i];
-        size_t count = 0;
+        const jobq_slice queue = routes->queues.names[i];
+        size_t count;
 
         if (!queue.p)
-            continue; /* already sent */
-        for (size_t k = i; k < routes->queues.count; k++)
-            if (queues[k].p && jobq__slice_equal(queues[k], queue)) {
-                order[count++] = routes->id_index[k];
-                queues[k].p = NULL;
-            }
-        call->add_script(store, call->context, queue, order, count);
-        order += count;
+            continue; /* an earlier script has taken this candidate */
+        count = take_ids_of_queue(routes, i, send_order + sent);
+        call->add_script(store, call->context, queue, send_order + sent, count);
+        sent += count;
+    }
+}
+
+/* Each script replies with one code per id. Stores these codes in the original order of the ids. */
+static void read_results(rds_reply **replies, size_t reply_count, const size_t *send_order,
+                         size_t sent, int *results)
+{
+    size_t received = 0;
+
+    for (size_t i = 0; i < reply_count; i++) {
+        for (size_t k = 0; k < replies[i]->count && received < sent; k++) {
+            const size_t id_index = send_order[received++];
+            const int result = (int)replies[i]->item[k]->integer;
+
+            /* A wrong candidate must not overwrite the result of the queue that has the job. */
+            if (result != JOBQ_ENOTFOUND)
+                results[id_index] = result;
+        }
     }
 }
 
@@ -75,43 +110,41 @@ static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_c
  * call->results. `routes` cannot be used again. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call)
 {
-    size_t *order = RDS_NEW_ARRAY(store, size_t, routes->queues.count);
-    size_t scripts, position = 0;
+    size_t *send_order = RDS_NEW_ARRAY(store, size_t, routes->queues.count);
+    size_t scripts;
     rds_reply **replies;
     int rc;
 
-    if (!order)
+    if (!send_order)
         return jobq__error_nomem();
 
     for (size_t i = 0; i < call->count; i++)
         call->results[i] = JOBQ_ENOTFOUND;
-    add_scripts(store, routes, call, order);
+    add_scripts(store, routes, call, send_order);
     scripts = store->conn.commands;
     rc = jobq__redis_flush(store, &replies, call->idempotency);
-    for (size_t i = 0; i < scripts && rc == 0; i++)
-        for (size_t k = 0; k < replies[i]->count && position < routes->queues.count;
-             k++, position++) {
-            const int result = (int)replies[i]->item[k]->integer;
-
-            if (result != JOBQ_ENOTFOUND) /* at most one of its candidate queues has the job */
-                call->results[order[position]] = result;
-        }
+    if (rc == 0)
+        read_results(replies, scripts, send_order, routes->queues.count, call->results);
     return rc;
 }
 
-/* Starts a script call that adds queues to the list of queues and stores routes. The caller then
- * adds `count` registrations. */
+/* ---- writing tags and routes ----------------------------------------------------------------- */
+
+/* Starts a script call that "registers" queues and ids: it adds each queue to the store's list of
+ * queues, and stores each id's route. Call jobq__redis_add_registration `count` times next. */
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, 2 * count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, /* argc */ 2 * count);
 }
 
-/* Registers the queue, and a route for `id` unless that is absent or has the queue's tag. */
+/* With a NULL `id`, only the queue is registered. */
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
 {
+    const bool is_found_by_tag = id.p && jobq__id_has_queue_tag(id, queue);
+    const jobq_slice no_route = jobq__slice(NULL, 0);
+
     jobq__redis_add_slice(&store->conn, queue);
-    jobq__redis_add_slice(&store->conn,
-                          id.p && jobq__id_has_queue_tag(id, queue) ? jobq__slice(NULL, 0) : id);
+    jobq__redis_add_slice(&store->conn, is_found_by_tag ? no_route : id);
 }
 
 void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)

@@ -2,16 +2,21 @@
  *
  * Counts how much of its concurrency limit and rate limit a group, job name, tag or queue is using.
  *
- * A job occupies a concurrency slot from its "admission", when the coordinator makes it ready,
- * until its attempt ends.
+ * The coordinator is the code that applies limits. It "admits" a waiting job, that is, makes it
+ * ready, if both limits have room:
  *
- * The rate limit is a sliding window log. An admitted job takes one of `rate` permits, which
- * returns one period after the job starts. The starts within the last period are stored as pairs of
- * a time and a count, oldest first. If jobs wait for a permit, a timer runs the coordinator when
- * the next one returns.
+ * - Concurrency: a job occupies a "slot" from its admission until its attempt ends, and counts in
+ *   `admitted`. In a group that must run in order, a failed job keeps its slot until its retry, and
+ *   counts in `retrying`.
+ * - Rate: an admitted job takes one of rule.rate "permits", and counts in `unstarted`. Once the job
+ *   starts, it counts in `started` for one period (rule.per_ms), and then the permit returns.
  *
- * The coordinator is the code that applies limits. In each iteration ("round"), it decodes a usage,
- * reports the jobs' changes with jobq__usage_change, calls jobq__usage_end_round and encodes it.
+ * `starts` is the sliding window log behind `started`: pairs of a time and a count, oldest first.
+ * At 5 jobs a minute, with the log (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
+ * If jobs are waiting, a timer runs the coordinator at that time.
+ *
+ * In each iteration ("round"), the coordinator decodes a usage, reports the jobs' changes with
+ * jobq__usage_change, calls jobq__usage_end_round, and encodes the usage again.
  */
 #include "orchestration/limits/usage.h"
 
@@ -26,6 +31,26 @@ enum {
     PAIR_SIZE = 16 /* bytes: a time and a count */
 };
 
+/* Reads the rest of `in`, and sets `starts` and `started` to the part of the log that lies within
+ * the last period. The log has no expiry times, so a changed period applies at once. */
+static void decode_start_log(jobq__decoder *in, jobq__usage *usage, int64_t now_ms)
+{
+    bool is_in_window = false;
+
+    while (!in->failed && in->n > 0) {
+        const jobq_slice from_this_pair = jobq__slice(in->p, in->n);
+        const int64_t at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+        const int64_t count = jobq__decode_int_in(in, 0, INT32_MAX);
+
+        if (usage->rule.rate && !is_in_window && at_ms + usage->rule.per_ms > now_ms) {
+            is_in_window = true;
+            usage->starts = from_this_pair;
+        }
+        if (is_in_window)
+            usage->started += count;
+    }
+}
+
 jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms)
 {
     jobq__usage usage = {.rule = *rule};
@@ -35,18 +60,7 @@ jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_
     usage.unstarted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
     usage.timer_at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
     usage.is_rebuilt = jobq__decode_byte(in);
-    /* The rest is the log of starts. Pairs that are older than one period are dropped, and `starts`
-     * begins at the first one that remains. A changed period thus applies at once. */
-    while (!in->failed && in->n > 0) {
-        const jobq_slice rest = jobq__slice(in->p, in->n);
-        const int64_t at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
-        const int64_t count = jobq__decode_int_in(in, 0, INT32_MAX);
-
-        if (rule->rate && !usage.starts.p && at_ms + rule->per_ms > now_ms)
-            usage.starts = rest;
-        if (usage.starts.p)
-            usage.started += count;
-    }
+    decode_start_log(in, &usage, now_ms);
     return usage;
 }
 
@@ -68,8 +82,6 @@ typedef struct {
     jobq__buf *out;
     int64_t bucket_ms;
     int64_t at_ms, count; /* the last pair, which is not written yet */
-    int64_t ended;        /* how many of the next starts to be added are of jobs that have ended */
-    int64_t ended_by_ms;  /* the latest time that such a start can have */
 } start_writer;
 
 static void flush_pair(start_writer *writer)
@@ -92,45 +104,47 @@ static void add_to_bucket(start_writer *writer, int64_t at_ms, int64_t count)
     writer->count += count;
 }
 
-/* Adds `count` starts at `at_ms`. Those of jobs that have ended are dated no later than
- * ended_by_ms. */
-static void add_starts(start_writer *writer, int64_t at_ms, int64_t count)
+/* Adds `count` starts at `at_ms`, which may be in the future. Up to `ended` of them belong to jobs
+ * that have ended, and are dated no later than now. Returns how many were treated as ended. */
+static int64_t add_starts(start_writer *writer, int64_t at_ms, int64_t count, int64_t ended,
+                          int64_t now_ms)
 {
-    const int64_t ended = writer->ended > 0 ? jobq__min(writer->ended, count) : 0;
+    const int64_t ended_here = ended > 0 ? jobq__min(ended, count) : 0;
+    const int64_t now_rounded_up_ms = now_ms + 1;
 
-    writer->ended -= ended;
-    add_to_bucket(writer, jobq__min(at_ms, writer->ended_by_ms), ended);
-    add_to_bucket(writer, at_ms, count - ended);
+    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), ended_here);
+    add_to_bucket(writer, at_ms, count - ended_here);
+    return ended_here;
 }
 
-/* Rewrites usage->starts, and appends the starts that this round has learnt of.
+/* Rewrites usage->starts, and appends the starts that this round has learnt of (new_starts).
  *
- * A handler begins slightly after its start is reported. A new start is therefore dated a small
- * margin into the future, so that the limit also holds for the times at which handlers really
- * begin. Once a job has ended, its handler has certainly begun, so what is left of its margin is
- * removed. The log does not identify jobs, so the oldest starts are taken to be those that
- * ended. */
+ * A handler begins slightly after its start is reported, and the limit must hold for the times at
+ * which handlers really begin. With a period of one second, a start that is reported at 0 ms is
+ * therefore logged with a margin, at 21 ms. If a round at 5 ms finds that the job has ended, its
+ * handler has certainly begun, so the entry moves back to 6 ms and the permit returns sooner.
+ *
+ * The log does not identify jobs, so the oldest starts are taken to be those of the ended jobs. */
 static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
 {
-    const int64_t margin_ms = 1 + usage->rule.per_ms / MARGIN_DIVISOR;
-    /* A start must not be dated before it happened. The time of the round's first read may precede
-     * a start that the same read returned, so this uses the time of the last read. */
+    const int64_t margin_ms = jobq__min(1 + usage->rule.per_ms / MARGIN_DIVISOR, MAX_MARGIN_MS);
+    /* txn->now_ms, the time of the round's first read, could be earlier than a start that the round
+     * has learnt of. That start's permit would then return too soon. */
     const int64_t now_ms = txn->last_read_ms;
     const int64_t running = usage->admitted - usage->unstarted;
+    int64_t ended_left = usage->started - running;
     start_writer writer = {.out = jobq__txn_encoder(txn),
-                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD,
-                           .ended = usage->started - running,
-                           .ended_by_ms = now_ms + 1 /* the clock is rounded down */};
+                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD};
     jobq__decoder in = jobq__decoder_of(usage->starts);
 
     while (in.n >= PAIR_SIZE) {
         const int64_t at_ms = jobq__decode_int(&in);
         const int64_t count = jobq__decode_int(&in);
 
-        add_starts(&writer, at_ms, count);
+        ended_left -= add_starts(&writer, at_ms, count, ended_left, now_ms);
     }
     if (usage->new_starts > 0) {
-        add_starts(&writer, now_ms + jobq__min(margin_ms, MAX_MARGIN_MS), usage->new_starts);
+        add_starts(&writer, now_ms + margin_ms, usage->new_starts, ended_left, now_ms);
         usage->new_starts = 0;
     }
     flush_pair(&writer);
@@ -139,16 +153,15 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-/* Adds `count`, which may be negative, to the counters for jobs with these admission flags. ORDERED
- * without ADMITTED is a job that keeps its slot while it waits for a retry, so that its group stays
- * in order. */
+/* Adds `count`, which may be negative, to the counters for jobs with these flags. The store keeps
+ * the flags with each job, to record whether it has a slot or a permit. */
 static void add_to_counts(jobq__usage *usage, uint8_t flags, int64_t count)
 {
     if (flags & JOBQ_ADMISSION_ADMITTED)
         usage->admitted += count;
     else if (flags & JOBQ_ADMISSION_ORDERED)
         usage->retrying += count;
-    if (flags & JOBQ_ADMISSION_RATE_LIMITED && !(flags & JOBQ_ADMISSION_STARTED))
+    if ((flags & JOBQ_ADMISSION_RATE_LIMITED) && !(flags & JOBQ_ADMISSION_STARTED))
         usage->unstarted += count;
 }
 
@@ -158,7 +171,8 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
 
     add_to_counts(usage, old_flags, -count);
     add_to_counts(usage, new_flags, count);
-    /* Counts that were reset after damage do not include all jobs that may now end. */
+    /* If the stored usage was corrupt, its counts were reset. A job that was admitted before the
+     * reset would make them negative when it ends. */
     if (usage->is_rebuilt) {
         usage->admitted = jobq__max(usage->admitted, 0);
         usage->retrying = jobq__max(usage->retrying, 0);
@@ -222,7 +236,7 @@ int64_t jobq__usage_next_permit_at(const jobq__usage *usage)
 /* Returns when a timer must cause a round, or 0 if none is needed. If jobs wait for a permit, that
  * is when the next one returns. If no jobs are left, it is when the last one returns, so that the
  * stored usage can be deleted. */
-static int64_t next_examination_at(const jobq__usage *usage, bool has_waiting)
+static int64_t next_round_at(const jobq__usage *usage, bool has_waiting)
 {
     if (has_waiting)
         return jobq__usage_has_permit(usage) ? 0 : jobq__usage_next_permit_at(usage);
@@ -231,9 +245,10 @@ static int64_t next_examination_at(const jobq__usage *usage, bool has_waiting)
     return 0;
 }
 
+/* `subject` identifies the timer: it is the name of the limited group, for example. */
 static void update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
 {
-    const int64_t at_ms = next_examination_at(usage, has_waiting);
+    const int64_t at_ms = next_round_at(usage, has_waiting);
     jobq__timer timer = {usage->timer_at_ms, JOBQ__OWNER_LIMITS, subject};
     const bool is_pending = timer.at_ms > txn->now_ms;
     const bool fires_in_time = at_ms == 0 || timer.at_ms <= at_ms;

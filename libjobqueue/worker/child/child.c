@@ -12,6 +12,11 @@
  * ipc/shm.h). The dispatcher may revoke (take back) a job until the child starts it. Processes
  * forked by a handler must not touch the slot.
  *
+ * The control block is the part of the shared memory that concerns the whole pool of children.
+ *
+ * As in Laravel, the event `looping` precedes each job and repeats while there are none. Its
+ * listeners can veto new jobs, for example in maintenance mode. worker->loop holds that state.
+ *
  * A child that reaches a limit is recycled: it sets slot->retiring, exits after its running jobs,
  * and is replaced by the master.
  *
@@ -50,6 +55,12 @@ enum {
 };
 enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store connection */
 
+static void exit_if_master_died(const jobq_worker *worker)
+{
+    if (getppid() != worker->master_pid)
+        _exit(1);
+}
+
 /* ---- waking other processes ------------------------------------------------------------------ */
 
 void jobq__child_wake_dispatcher(const jobq_worker *worker)
@@ -67,14 +78,14 @@ void jobq__child_wake_master(const jobq_worker *worker)
         jobq__wake_master(&worker->shared);
 }
 
+/* Sleeps briefly while the dispatcher catches up. Returns false if it has shut down. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_done))
         return false;
     jobq__child_wake_dispatcher(worker);
     jobq__slot_sleep(worker->child->slot, seen, BUFFER_FULL_SLEEP_MS);
-    if (getppid() != worker->master_pid)
-        _exit(1);
+    exit_if_master_died(worker);
     return true;
 }
 
@@ -129,17 +140,18 @@ static bool recycle_if_grown(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     const int64_t limit_mb = worker->run_conf->s.recycle_memory_mb;
-    int64_t kb;
+    const int64_t limit_kb = limit_mb * 1024;
+    int64_t growth_kb;
 
     if (!limit_mb)
         return false;
-    kb = jobq__memory_check(&child->memory, limit_mb * 1024);
-    if (kb > limit_mb * 1024 / 20 * 19) /* 95% of the limit */
+    growth_kb = jobq__memory_check(&child->memory, limit_kb);
+    if (growth_kb > limit_kb / 20 * 19) /* 95% of the limit */
         request_early_replacement(worker);
-    if (kb <= limit_mb * 1024)
+    if (growth_kb <= limit_kb)
         return false;
     jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
-                        (long long)((kb + 1023) / 1024), (long long)limit_mb);
+                        (long long)((growth_kb + 1023) / 1024), (long long)limit_mb);
     return true;
 }
 
@@ -218,6 +230,7 @@ static void complete_startup(jobq_worker *worker)
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
 
+    /* Growth is measured from here, so that loading the application does not count. */
     jobq__memory_start(&child->memory, worker->run_conf->s.recycle_memory_mb * 1024);
     if (worker->run_conf->s.max_memory_mb)
         child->initial_resident_kb = jobq__os_resident_kb();
@@ -241,8 +254,9 @@ static bool may_start_jobs(const jobq_worker *worker)
            !atomic_load(&worker->child->slot->exit_requested);
 }
 
-/* Frees the current message when it produces no result, as with an event or a revoked job. A result
- * would wake the dispatcher, so this function does that instead once the ring is empty. */
+/* Frees the current message if it is an event or a revoked job. After a job that has run, sending
+ * its result wakes the dispatcher, which refills the ring. These messages have no result, so the
+ * dispatcher is woken here if the ring is now empty. */
 static void discard_message(const jobq_worker *worker)
 {
     jobq__child_release_message(worker->child);
@@ -257,37 +271,48 @@ static bool is_assigned_job(const jobq__slot *slot, const jobq__job_message *mes
            jobq__slot_delivery_state(slot, message->delivery) == JOBQ__ASSIGNED;
 }
 
-/* Tells the dispatcher whether a listener of `looping`, the event that precedes each job, has
- * refused new jobs or has failed. */
+/* Tells the dispatcher whether a `looping` listener has refused new jobs or has failed. */
 static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
     const jobq__loop *loop = &worker->loop;
     uint32_t veto = 0;
 
-    if (!loop->wants_looping)
-        return;
     if (loop->failed)
         veto = JOBQ__VETO_FAILED;
     else if (loop->vetoed)
         veto = JOBQ__VETO_REQUESTED;
     if (atomic_exchange(&slot->vetoed, veto) != veto || loop->failed)
         jobq__child_wake_dispatcher(worker);
-    /* A listener that used to work now fails repeatedly. A new process may cure that, for example
-     * if a connection does not reconnect. */
-    if (loop->failures > 1 && loop->has_succeeded)
+}
+
+/* If a listener that used to work now fails repeatedly, a new process may cure it, for example if a
+ * connection does not reconnect. */
+static void recycle_if_listener_keeps_failing(const jobq_worker *worker)
+{
+    if (worker->loop.failures > 1 && worker->loop.has_succeeded)
         jobq__child_recycle(worker, "a listener keeps failing");
 }
 
-/* Returns JOBQ_STEP_EVENT if the `idle` or the periodic `looping` event is due, otherwise 0. */
-static int next_loop_event(jobq_worker *worker, bool idle, jobq_event **event_out)
+static bool has_loop_listeners(const jobq_worker *worker)
 {
-    jobq_event *event = &worker->child->event;
+    return worker->loop.wants_looping || worker->loop.wants_idle;
+}
 
-    if (!worker->loop.wants_looping && !worker->loop.wants_idle)
+/* Returns JOBQ_STEP_EVENT if the periodic `looping` event is due, otherwise 0. */
+static int next_periodic_event(jobq_worker *worker, jobq_event **event_out)
+{
+    if (!has_loop_listeners(worker))
         return 0;
-    return idle ? jobq__loop_idle(worker, event, event_out)
-                : jobq__loop_on_timer(worker, event, jobq__clock_mono_ms(), event_out);
+    return jobq__loop_on_timer(worker, &worker->child->event, jobq__clock_mono_ms(), event_out);
+}
+
+/* Returns JOBQ_STEP_EVENT if the `idle` event is due, otherwise 0. */
+static int next_idle_event(jobq_worker *worker, jobq_event **event_out)
+{
+    if (worker->child->running > 0 || !has_loop_listeners(worker))
+        return 0;
+    return jobq__loop_idle(worker, &worker->child->event, event_out);
 }
 
 /* Makes the message, which ends at `cursor`, the current one. Returns a JOBQ_STEP_* value, an error
@@ -298,7 +323,7 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
     struct jobq__child *child = worker->child;
 
     child->has_message = true;
-    child->message_has_overflow = message->body_in_overflow;
+    child->message_has_overflow = message->body_in_overflow; /* a body outside the ring */
     child->message_is_event = message->kind == JOBQ__MSG_EVENT;
     child->cursor = cursor;
 
@@ -357,8 +382,8 @@ static bool begin_fd_wait(jobq_worker *worker, uint32_t seen)
     jobq__slot *slot = worker->child->slot;
 
     worker->loop.looping_emitted = false; /* emit `looping` again after the wait */
-    if (worker->child->running == 0 && getppid() != worker->master_pid)
-        _exit(1); /* the master has died */
+    if (worker->child->running == 0)
+        exit_if_master_died(worker);
     atomic_store(&slot->sleeping, JOBQ__ASLEEP_ON_FD);
     worker->child->waits_on_fd = true;
     if (atomic_load(&slot->wakeup) == seen)
@@ -371,10 +396,12 @@ static bool begin_fd_wait(jobq_worker *worker, uint32_t seen)
  * AWAKE, because the waking process resets that field before it writes to the pipe. */
 static void end_fd_wait(const jobq_worker *worker)
 {
-    const int fd = worker->child->waits_on_fd ? jobq__child_fd(worker) : -1;
+    int fd;
 
-    if (worker->child->waits_on_fd)
-        atomic_store(&worker->child->slot->sleeping, JOBQ__AWAKE);
+    if (!worker->child->waits_on_fd)
+        return;
+    fd = jobq__child_fd(worker);
+    atomic_store(&worker->child->slot->sleeping, JOBQ__AWAKE);
     worker->child->waits_on_fd = false;
     if (fd >= 0)
         jobq__fd_drain(fd);
@@ -400,20 +427,20 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
     /* The kernel normally kills this child when the master dies (PR_SET_PDEATHSIG), but it clears
      * that setting when a handler changes the user id. So after each sleep that timed out, check
      * that the master is still the parent. */
-    if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
-        _exit(1);
+    if (atomic_load(&worker->child->slot->wakeup) == seen)
+        exit_if_master_died(worker);
     if (hooks->idle_leave)
         hooks->idle_leave(hooks->user_data);
 }
 
 /* Checks that the previous step is complete and releases its resources. */
-static int end_step(jobq_worker *worker)
+static int end_previous_step(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
 
     if (jobq__worker_is_forked(worker))
         return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
-    if (child->running && child->exclusive)
+    if (child->running && child->exclusive) /* only async jobs may run alongside others */
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
     jobq__hook_close(worker); /* in case the step ran a `failed` callback */
@@ -455,8 +482,11 @@ static bool begin_step(jobq_worker *worker)
             return false;
         complete_startup(worker);
     }
-    jobq__loop_end_step(worker);
-    publish_veto(worker);
+    jobq__loop_end_step(worker); /* records whether the previous step's listeners succeeded */
+    if (worker->loop.wants_looping) {
+        publish_veto(worker);
+        recycle_if_listener_keeps_failing(worker);
+    }
     return true;
 }
 
@@ -469,22 +499,22 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
 
     for (;;) {
         const uint32_t seen = atomic_load(&child->slot->wakeup);
-        int rc;
+        int step;
 
         if (atomic_load(&child->slot->retiring))
             return JOBQ_STEP_STOP;
-        rc = next_loop_event(worker, /* idle */ false, event_out);
-        if (rc == 0)
-            rc = next_message(worker, job_out, event_out);
-        if (rc != 0)
-            return rc;
+        step = next_periodic_event(worker, event_out);
+        if (step == 0)
+            step = next_message(worker, job_out, event_out);
+        if (step != 0)
+            return step;
 
+        /* There is no job to start. */
         if (should_exit(worker))
             return JOBQ_STEP_STOP;
-        if (child->running == 0)
-            rc = next_loop_event(worker, /* idle */ true, event_out);
-        if (rc != 0)
-            return rc;
+        step = next_idle_event(worker, event_out);
+        if (step != 0)
+            return step;
         if (recycle_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
         jobq__child_close_connections(worker, CONNECTION_IDLE_MS);
@@ -501,7 +531,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
 
     if (jobq__loop_start_failed(&worker->loop))
         return retry_start(worker, event_out);
-    rc = end_step(worker);
+    rc = end_previous_step(worker);
     if (rc < 0)
         return rc;
     end_fd_wait(worker);
@@ -510,6 +540,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     return take_job_or_event(worker, wait, job_out, event_out);
 }
 
+/* Returns the read end of the slot's wakeup pipe, for an event loop to watch, or -1. */
 int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
@@ -519,12 +550,19 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_wakeups[worker->slot][0];
 }
 
+/* Whether a handler was interrupted, for example by its timeout, or one of the application's
+ * database connections could not be rolled back. */
+static bool may_have_open_transaction(const jobq_worker *worker)
+{
+    return worker->interrupted || worker->abandoned_connection;
+}
+
 /* Tells the master that this child is about to run its exit handlers. Returns true if a job may
  * have left a transaction open. The application's network connections are then closed, so that an
  * exit handler cannot commit that transaction. */
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
-    const bool roll_back = worker->interrupted || worker->abandoned_connection;
+    const bool roll_back = may_have_open_transaction(worker);
     const struct jobq__child *child = worker->child;
     int64_t not_exiting = 0;
 
@@ -548,10 +586,10 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
     jobq_worker_begin_exit(worker);
     fflush(stdout);
     fflush(stderr);
-    if (!worker->interrupted && !worker->abandoned_connection)
+    if (!may_have_open_transaction(worker))
         jobq__child_close_connections(worker, /* min_idle_ms */ 0);
-    /* The other streams are flushed only if they cannot hold output inherited from the master,
-     * which would be written twice. */
+    /* Buffered output that was inherited from the master would be written twice. There is none if
+     * the master flushed before the fork, or if this child has called exec (preload=false). */
     if (worker->stdio_flushed || !worker->run_conf->s.preload)
         fflush(NULL);
     if (worker->child->running)
@@ -564,18 +602,21 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
 /* Makes the kernel's OOM killer prefer this child to the master and the dispatcher. */
 static void raise_oom_score(void)
 {
-    int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC), score;
-    char text[16] = "";
-    ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+    const int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+    char old_text[16] = "";
     int64_t old_score = 0;
 
-    if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &old_score)) {
-        score = (int)jobq__min(old_score + OOM_SCORE_INCREASE, OOM_SCORE_MAX);
-        n = snprintf(text, sizeof(text), "%d", score);
-        (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
+    if (fd < 0)
+        return;
+    if (read(fd, old_text, sizeof(old_text) - 1) > 0 &&
+        jobq__str_int(old_text, strcspn(old_text, "\n"), &old_score)) {
+        const int new_score = (int)jobq__min(old_score + OOM_SCORE_INCREASE, OOM_SCORE_MAX);
+        char new_text[16];
+        const int length = snprintf(new_text, sizeof(new_text), "%d", new_score);
+
+        (void)(pwrite(fd, new_text, (size_t)length, 0) < 0); /* best effort */
     }
-    if (fd >= 0)
-        close(fd);
+    close(fd);
 }
 
 static void replace_stdin(void)
@@ -605,8 +646,7 @@ static void detach_from_master(jobq_worker *worker, uint32_t slot)
 {
     setpgid(0, 0);
     jobq__os_kill_on_parent_exit();
-    if (getppid() != worker->master_pid)
-        _exit(1);
+    exit_if_master_died(worker);
     close(worker->shared.master_wakeup[0]);
     close(worker->shared.dispatcher_wakeup[0]);
     jobq__shared_restrict_to_slot(&worker->shared, slot);
@@ -638,7 +678,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
-    atomic_store(&child->slot->runs_used, 1); /* entries for running jobs; job.c adds more */
+    atomic_store(&child->slot->runs_used, 1); /* of the slot's table of running jobs */
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }
 
@@ -651,8 +691,7 @@ int jobq__child_join(jobq_worker *worker)
     if (slot < 0)
         return slot;
     jobq__os_kill_on_parent_exit(); /* again, because only Linux keeps this across exec */
-    if (getppid() != worker->master_pid)
-        _exit(1);
+    exit_if_master_died(worker);
     jobq_queue_disconnect(worker->queue);
     fflush(stdout);
     initialize(worker, (uint32_t)slot);

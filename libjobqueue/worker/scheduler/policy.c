@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Selects the scheduler's next actions. This file reads no clock, makes no store calls and
- * allocates no memory.
+ * Decides what a worker's scheduler, the loop that fetches jobs for its child processes, does next:
+ * which store calls to make, whether to stop, and how long to sleep. This is a pure function
+ * of a snapshot of the worker's state.
  *
  * Terms:
  * - An exchange is one store call that settles ended jobs (stores their outcomes) and fetches new
@@ -11,8 +12,7 @@
  * - "Hooks" are jobs that run the `failed` callbacks of dead jobs.
  * - A "round" is one run of the coordinator, which fires schedules, advances batches and applies
  *   rate and concurrency limits. A queue's "status" says whether it needs one.
- * - To rescue is to requeue the jobs of a dead worker.
- * - Fetching is "vetoed" while the application's `looping` listeners refuse new jobs.
+ * - An "outage" lasts from a failed store call until an exchange succeeds.
  *
  * jobq__policy_decide_actions, near the end, is the entry point. policy.h describes each field of
  * its input and output.
@@ -35,9 +35,20 @@ static bool is_stopping(const jobq__policy_input *input)
     return input->control.stop != JOBQ__SHUTDOWN_NONE;
 }
 
+static bool in_outage(const jobq__policy_input *input)
+{
+    return input->outage.failures > 0;
+}
+
 static bool is_backing_off(const jobq__policy_input *input)
 {
-    return input->outage.failures > 0 && input->now_ms < input->outage.retry_at_ms;
+    return in_outage(input) && input->now_ms < input->outage.retry_at_ms;
+}
+
+/* The lease is renewed even during a backoff if renewals succeed while other calls fail. */
+static bool may_renew(const jobq__policy_input *input)
+{
+    return !is_backing_off(input) || input->outage.renewable;
 }
 
 /* An at_ms of 0 means not scheduled. */
@@ -56,24 +67,39 @@ bool jobq__policy_queues_are_empty(const jobq__policy_input *input)
     return input->fetch.store_empty && !input->fetch.may_have_jobs;
 }
 
-/* Whether no job is ready or in flight, and no unread request, round or maintenance run could
- * change that now. Paused queues count as empty, but a paused worker keeps waiting. */
+/* Whether a fetch could return a job or hook for this worker to run. */
+static bool may_find_work(const jobq__policy_input *input)
+{
+    if (input->fetch.vetoed) /* the application's `looping` listeners refuse new jobs */
+        return false;
+    if (input->hooks.poll) /* the store may have hooks */
+        return true;
+    if (input->control.all_paused) /* all of the worker's queues */
+        return false;
+    return !jobq__policy_queues_are_empty(input);
+}
+
+/* Whether an unread control request, a round or a maintenance run is about to be processed. Each
+ * can make jobs available, for example by resuming a queue or ending a job's delay. */
+static bool may_get_work_soon(const jobq__policy_input *input)
+{
+    return input->control.changed_at_ms != 0 || input->fetch.round_pending ||
+           is_due(input, input->deadlines.maintain_at_ms);
+}
+
 static bool has_nothing_to_do(const jobq__policy_input *input)
 {
-    const bool none_ready =
-        input->fetch.vetoed ||
-        (!input->hooks.poll && (input->control.all_paused || jobq__policy_queues_are_empty(input)));
-
-    return none_ready && input->control.changed_at_ms == 0 && !input->control.paused &&
-           input->outage.failures == 0 && has_no_jobs(input) && !input->fetch.round_pending &&
-           !is_due(input, input->deadlines.maintain_at_ms);
+    /* A worker that is itself paused, or cannot reach the store, does not know what is waiting. */
+    if (input->control.paused || in_outage(input))
+        return false;
+    return has_no_jobs(input) && !may_find_work(input) && !may_get_work_soon(input);
 }
 
 /* A worker that has reached its job limit (the option `once` or `max_jobs`) first handles the
  * failure hooks and events of its jobs. It does not wait for them during a store outage. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
-    return input->outage.failures == 0 &&
+    return !in_outage(input) &&
            (input->hooks.pending || input->hooks.expected || input->hooks.events_pending);
 }
 
@@ -91,17 +117,26 @@ static bool over_max_time(const jobq__policy_input *input)
            input->now_ms - input->limits.started_ms >= input->limits.max_time_ms;
 }
 
+/* An empty fetch is not conclusive if it skipped locked jobs, or if a second check is scheduled. */
+static bool is_confirmed_empty(const jobq__policy_input *input)
+{
+    return !input->fetch.skipped_locked && input->limits.confirm_empty_at_ms == 0;
+}
+
 /* Whether the option `once`, stop_when_empty or stop_when_empty_for stops the worker for lack of
  * jobs. */
 static bool ran_out_of_jobs(const jobq__policy_input *input)
 {
-    if (input->hooks.events_pending || (input->hooks.pending && !input->fetch.vetoed))
+    const bool has_hook_to_run = input->hooks.pending && !input->fetch.vetoed;
+
+    if (input->hooks.events_pending || has_hook_to_run)
         return false;
+    /* A single-job run does not wait for a job. */
     if (input->limits.once && input->jobs.run == 0 && has_nothing_to_do(input))
-        return true;                               /* a single-job run does not wait for a job */
+        return true;
     if (input->limits.stop_when_empty_for_ms == 0) /* no idle period is required */
         return input->limits.stop_when_empty && has_nothing_to_do(input) &&
-               !input->fetch.skipped_locked && input->limits.confirm_empty_at_ms == 0;
+               is_confirmed_empty(input);
     return input->limits.empty_since_ms > 0 && has_nothing_to_do(input) &&
            input->now_ms - input->limits.empty_since_ms >= input->limits.stop_when_empty_for_ms;
 }
@@ -119,33 +154,38 @@ static bool gives_up_on_application(const jobq__policy_input *input)
 {
     return input->limits.cannot_start_since_ms > 0 &&
            is_due(input, input->limits.cannot_start_since_ms + input->lease_ms) &&
-           input->outage.failures == 0 && input->jobs.assigned == 0;
+           !in_outage(input) && input->jobs.assigned == 0;
 }
 
-/* Whether the worker keeps running for now, even if it reaches max_time or a similar condition.
- * There are two reasons:
- * - It is waiting to rescue jobs, which it may do only after a grace period (core/rescue.h). If
- *   short-lived workers each exited before that, none would rescue the jobs.
- * - An operator has paused it by its id, and a process manager would replace it with a worker that
- *   is not paused. This does not apply to one that is meant to exit when it runs out of jobs. */
+/* Whether the worker keeps running for now, even if it reaches max_time or a similar condition. */
 static bool ignores_stop_conditions(const jobq__policy_input *input)
 {
     const bool exits_when_empty =
         input->limits.once || input->limits.stop_when_empty || input->limits.stop_when_empty_for_ms;
 
-    return input->limits.rescue_delays_exit ||
-           (input->control.paused_by_id && !exits_when_empty && !over_max_failures(input));
+    /* A worker may requeue the jobs of a dead worker only after a grace period (core/rescue.h). If
+     * short-lived workers all exited during that period, the jobs would never be requeued. */
+    if (input->limits.rescue_delays_exit)
+        return true;
+    /* If an operator has paused this worker by its id, exiting would end the pause: a process
+     * manager would start a worker with another id. */
+    return input->control.paused_by_id && !exits_when_empty && !over_max_failures(input);
 }
 
 /* Sets out->stop_reason if the worker should begin to shut down. The conditions are tested in order
- * of precedence. */
+ * of precedence. stop_number is the count or the number of seconds for the log message. */
 static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
 {
-    if (is_stopping(input) || (ignores_stop_conditions(input) && !input->control.restart))
+    if (is_stopping(input))
         return;
     if (input->control.restart) {
         out->stop_reason = JOBQ__STOP_RESTART;
-    } else if (over_max_jobs(input)) {
+        return;
+    }
+    if (ignores_stop_conditions(input))
+        return;
+
+    if (over_max_jobs(input)) {
         out->stop_reason = JOBQ__STOP_MAX_JOBS;
         out->stop_number = input->jobs.run;
     } else if (over_max_time(input)) {
@@ -177,7 +217,8 @@ static int64_t job_limit(const jobq__policy_input *input)
     return input->limits.max_jobs > 0 ? input->limits.max_jobs : INT64_MAX;
 }
 
-/* Returns how many more jobs the worker may reserve before it reaches its job limit. */
+/* Returns how many more jobs the worker may reserve before it reaches its job limit. Hooks are
+ * among the assigned and prefetched jobs, but do not count towards the limit. */
 static int64_t remaining_jobs(const jobq__policy_input *input)
 {
     int64_t max = job_limit(input);
@@ -187,11 +228,14 @@ static int64_t remaining_jobs(const jobq__policy_input *input)
     return max > used ? max - used : 0;
 }
 
+/* Returns how many jobs the children could accept beyond those that are already prefetched. */
 static int64_t unmet_demand(const jobq__policy_input *input)
 {
-    return !input->fetch.no_room && input->fetch.demand > input->jobs.prefetched
-               ? input->fetch.demand - input->jobs.prefetched
-               : 0;
+    const int64_t unmet = input->fetch.demand - input->jobs.prefetched;
+
+    if (input->fetch.no_room) /* the worker's table of jobs is full */
+        return 0;
+    return unmet > 0 ? unmet : 0;
 }
 
 bool jobq__policy_may_fetch(const jobq__policy_input *input)
@@ -204,8 +248,9 @@ static int64_t jobs_to_fetch(const jobq__policy_input *input)
 {
     int64_t max = remaining_jobs(input);
     int64_t want = unmet_demand(input);
+    const bool is_resting = input->now_ms < input->fetch.rest_until_ms; /* the option `rest` */
 
-    if (!jobq__policy_may_fetch(input) || input->now_ms < input->fetch.rest_until_ms)
+    if (!jobq__policy_may_fetch(input) || is_resting)
         return 0;
     return want < max ? want : max;
 }
@@ -225,41 +270,51 @@ static bool has_due_settlements(const jobq__policy_input *input)
            (input->jobs.postponed > 0 && input->now_ms >= input->deadlines.resend_at_ms);
 }
 
+/* Whether there is progress to store, or a job whose start must be stored before it may run. */
+static bool has_due_job_updates(const jobq__policy_input *input)
+{
+    return input->jobs.pending_starts > 0 || is_due(input, input->deadlines.progress_at_ms);
+}
+
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 {
-    int64_t want = jobs_to_fetch(input), hooks = hooks_to_fetch(input);
-    bool fetch = want > 0 && !jobq__policy_queues_are_empty(input);
-    bool settle = has_due_settlements(input);
+    const int64_t job_count = jobs_to_fetch(input), hook_count = hooks_to_fetch(input);
+    const bool wants_jobs = job_count > 0 && !jobq__policy_queues_are_empty(input);
+    /* An exchange fetches either jobs or hooks. If both are wanted, they take turns. */
+    const bool last_fetched_hooks = input->hooks.is_fetching;
+    const bool is_turn_of_jobs = wants_jobs && last_fetched_hooks;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
-    bool probe = input->outage.failures > 0 && !is_stopping(input);
+    const bool probes_store = in_outage(input) && !is_stopping(input);
 
     if (is_backing_off(input))
         return;
 
-    /* If both kinds of fetches are wanted, they alternate. is_fetching says that the last one was
-     * for hooks. */
-    out->hooks = hooks > 0 && !(fetch && input->hooks.is_fetching);
-    out->exchange = fetch || settle || probe || out->hooks || input->jobs.pending_starts > 0 ||
-                    is_due(input, input->deadlines.progress_at_ms);
-    if (out->hooks)
-        out->want = hooks;
-    else if (out->exchange)
-        out->want = want;
+    if (hook_count > 0 && !is_turn_of_jobs) {
+        out->exchange = true;
+        out->hooks = true;
+        out->want = hook_count;
+    } else if (wants_jobs || has_due_settlements(input) || probes_store ||
+               has_due_job_updates(input)) {
+        out->exchange = true;
+        out->want = job_count;
+    }
 }
 
-/* Whether to block on the store until it reports a job. That requires an idle child. A job rescued
- * from a dead worker is fetched only for an idle child, so without one the store could keep
- * reporting a job that the fetch does not take, and the loop would spin. While all children are
- * busy, the next result triggers the next fetch instead. */
+/* Whether to block on the store until it reports a job.
+ *
+ * This requires an idle child. Suppose that all children are busy and the only ready job came from
+ * a dead worker. Such a job is never prefetched, so the wait would end at once, the fetch would
+ * return nothing, and the loop would spin. A busy worker fetches when its next job ends instead. */
 static bool waits_on_store(const jobq__policy_input *input)
 {
-    return jobq__policy_queues_are_empty(input) && input->outage.failures == 0 &&
+    return jobq__policy_queues_are_empty(input) && !in_outage(input) &&
            !has_due_settlements(input) && input->fetch.idle_children > 0 &&
            jobs_to_fetch(input) > 0;
 }
 
-/* Whether the worker must poll for control requests. Without assigned jobs, it need not do so while
- * it is stopping, or while it waits on the store, since that wait reports them. */
+/* Whether the worker must poll for control requests. It always must while children have jobs, which
+ * could be cancelled. Otherwise a stopping worker needs no requests, and a worker that waits on the
+ * store is woken by them. */
 static bool must_poll_control(const jobq__policy_input *input)
 {
     return input->jobs.assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
@@ -281,18 +336,25 @@ static void decide_coordination(const jobq__policy_input *input, jobq__actions *
     out->coordinate = !is_stopping(input) && is_due(input, input->deadlines.round_at_ms);
 }
 
-static void decide_control(const jobq__policy_input *input, jobq__actions *out)
+/* A stopping worker still reads control requests while it has jobs that could be cancelled. */
+static bool needs_control(const jobq__policy_input *input)
 {
-    bool changed = is_due(input, input->control.changed_at_ms);
-    bool due = is_due(input, input->control.poll_at_ms) && !out->renew && !out->exchange &&
-               must_poll_control(input);
-
-    if (is_backing_off(input) || (is_stopping(input) && input->jobs.assigned == 0))
-        return;
-    out->control = changed || due;
+    return !is_stopping(input) || input->jobs.assigned > 0;
 }
 
-/* Whether the store may still have jobs reserved for this worker. */
+/* Whether to read the control requests. `calls_store` says that a renewal or an exchange is about
+ * to be made. Its reply tells whether there are new requests, which makes a poll unnecessary. */
+static bool should_read_control(const jobq__policy_input *input, bool calls_store)
+{
+    if (is_backing_off(input) || !needs_control(input))
+        return false;
+    if (is_due(input, input->control.changed_at_ms)) /* a new request is known to exist */
+        return true;
+    return is_due(input, input->control.poll_at_ms) && !calls_store && must_poll_control(input);
+}
+
+/* Whether the store may still have jobs reserved for this worker. in_doubt means that a failed
+ * call may have reserved jobs of which the worker does not know. */
 static bool has_reservations(const jobq__policy_input *input)
 {
     return input->jobs.prefetched > 0 || input->jobs.unsettled > 0 || input->outage.in_doubt;
@@ -309,7 +371,7 @@ static bool may_abandon_results(const jobq__policy_input *input)
 /* Whether an outage or a lock keeps the worker from storing outcomes. */
 static bool cannot_settle(const jobq__policy_input *input)
 {
-    return input->outage.failures > 0 || input->jobs.postponed > 0;
+    return in_outage(input) || input->jobs.postponed > 0;
 }
 
 /* Decides whether a stopping worker can exit. If it cannot store its job results, it keeps trying
@@ -317,6 +379,7 @@ static bool cannot_settle(const jobq__policy_input *input)
  * REQUEUE_TIMEOUT_MS, because other workers rescue them anyway when its lease expires. */
 static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
 {
+    /* The time since the last job ended during this shutdown. */
     int64_t idle_ms =
         input->control.idle_since_ms > 0 ? input->now_ms - input->control.idle_since_ms : 0;
 
@@ -332,6 +395,8 @@ static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
     if (out->give_up)
         out->exit_code = 1;
 }
+
+/* ---- how long to sleep ----------------------------------------------------------------------- */
 
 /* Shortens *wait_ms so that the wait ends no later than at_ms, if that is set. */
 static void wake_by(int64_t *wait_ms, const jobq__policy_input *input, int64_t at_ms)
@@ -353,7 +418,7 @@ static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_backing_off(input))
         wake_by(wait, input, input->outage.retry_at_ms);
-    if (!is_backing_off(input) || input->outage.renewable)
+    if (may_renew(input))
         wake_by(wait, input, input->deadlines.renew_at_ms);
     if (is_backing_off(input))
         return;
@@ -362,7 +427,7 @@ static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, input->hooks.poll_at_ms);
         wake_by(wait, input, input->deadlines.round_at_ms);
     }
-    if (!is_stopping(input) || input->jobs.assigned > 0)
+    if (needs_control(input))
         wake_by(wait, input, input->control.changed_at_ms);
     if (must_poll_status(input))
         wake_by(wait, input, input->deadlines.status_at_ms);
@@ -417,23 +482,25 @@ static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
     out->wait_ms = has_action(out) || requeuing ? 0 : wait;
 }
 
+/* ---- entry points ---------------------------------------------------------------------------- */
+
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out)
 {
     const bool backing_off = is_backing_off(input);
 
     *out = (jobq__actions){0};
-    out->renew =
-        input->now_ms >= input->deadlines.renew_at_ms && (!backing_off || input->outage.renewable);
+    out->renew = input->now_ms >= input->deadlines.renew_at_ms && may_renew(input);
     out->maintain =
         !is_stopping(input) && is_due(input, input->deadlines.maintain_at_ms) && !backing_off;
     out->flush_metrics = is_due(input, input->deadlines.metrics_at_ms) && !backing_off;
+    /* A stopping or paused worker gives its unstarted jobs back to the store. */
     out->requeue = (is_stopping(input) || input->control.paused) &&
                    (input->jobs.prefetched > 0 || input->jobs.assigned > 0);
 
     decide_stop(input, out);
     decide_exchange(input, out);
     decide_coordination(input, out);
-    decide_control(input, out);
+    out->control = should_read_control(input, /* calls_store */ out->renew || out->exchange);
     decide_exit(input, out);
     decide_wait(input, out);
 }

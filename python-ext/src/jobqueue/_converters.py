@@ -73,9 +73,9 @@ class Converter:
 
     name = "Any"  # the declared type, for messages
     cls: Any = object  # the class of the declared values
-    # The class, or tuple of classes, of the stored form. A Union first offers a stored value to the
-    # members for which it matches.
-    stored: Any = object
+    # The class, or tuple of classes, of the stored form. For a UUID, it is str. A Union uses this
+    # to decide which of its members should try to decode a value first.
+    stored_cls: Any = object
 
     def encode(self, value: Any) -> Any:
         """Returns the stored form of a value, or raises Mismatch."""
@@ -134,7 +134,7 @@ class Native(Converter):
 
     def __init__(self, cls: type) -> None:
         self.name = "None" if cls is NoneType else cls.__name__
-        self.cls = self.stored = cls
+        self.cls = self.stored_cls = cls
 
     def encode(self, value: Any) -> Any:
         if type(value) is self.cls:
@@ -161,12 +161,12 @@ class Functions(Converter):
     def __init__(
         self,
         cls: type,
-        stored: Any,
+        stored_cls: Any,
         *,
         to_stored: Callable[[Any], Any],
         from_stored: Callable[[Any], Any],
     ) -> None:
-        self.name, self.cls, self.stored = cls.__name__, cls, stored
+        self.name, self.cls, self.stored_cls = cls.__name__, cls, stored_cls
         self._to_stored, self._from_stored = to_stored, from_stored
 
     def encode(self, value: Any) -> Any:
@@ -177,7 +177,7 @@ class Functions(Converter):
             raise self.mismatch(value, error) from error
 
     def decode(self, value: Any) -> Any:
-        self.require(value, self.stored)
+        self.require(value, self.stored_cls)
         try:
             result = self._from_stored(value)
         except (ValueError, TypeError, OverflowError) as error:
@@ -190,7 +190,7 @@ class Functions(Converter):
 class DateTime(Converter):
     """An aware datetime is a timestamp. A naive one is a string, because it names no instant."""
 
-    name, cls, stored = "datetime", datetime, datetime
+    name, cls, stored_cls = "datetime", datetime, datetime
 
     def encode(self, value: Any) -> Any:
         self.require(value, datetime)
@@ -209,7 +209,7 @@ class FilePath(Converter):
     """A path of pathlib, stored as a string."""
 
     # No class matches, so a Union tries this member last and a string stays one in `Path | str`.
-    stored = ()
+    stored_cls = ()
 
     def __init__(self, cls: type[PurePath]) -> None:
         self.name, self.cls = cls.__name__, cls
@@ -289,8 +289,9 @@ _TAGGED = {
 }
 _ESCAPED = "$py:dict"  # the tag of an application's dict that looks like a tagged value
 _TUPLE = "$py:tuple"  # only written if keeps_types is set
-# This is set while the result of job.step() is encoded. The handler continues with the decoded copy
-# of that result, so a tuple must stay a tuple, and a value that would change its type is rejected.
+# Normally an undeclared tuple arrives as a list, and an Enum as its value. That would be surprising
+# in `result = job.step(...)`, which stores a function's result and returns the decoded copy. Steps
+# set this variable, so that a tuple stays a tuple and other changes of type are rejected.
 keeps_types = contextvars.ContextVar("keeps_types", default=False)
 _SCALARS = frozenset((NoneType, bool, int, float, str, bytes))
 
@@ -313,15 +314,15 @@ class Untyped(Converter):
     """A value without a declared type. The payload's encoder rejects classes that are unknown."""
 
     def encode(self, value: Any) -> Any:
-        if type(value) in _SCALARS or isinstance(value, datetime) and value.utcoffset() is not None:
+        if type(value) in _SCALARS:
             return value
+        if isinstance(value, datetime) and value.utcoffset() is not None:
+            return value  # a payload has a type for timestamps
         if keeps_types.get():
             if type(value) is tuple:
                 return {_TUPLE: self._convert(self.encode, value)}
-            # This checks a dict's keys, or else the value itself. Recursion checks the elements.
-            for part in value if isinstance(value, dict) else [value]:
-                if isinstance(part, (Enum, tuple)) or dataclasses.is_dataclass(part):
-                    raise self.mismatch(part, "it would lose its type; declare the return type")
+            self._reject_type_loss(value)
+
         if dataclasses.is_dataclass(type(value)):
             value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Enum):
@@ -329,7 +330,17 @@ class Untyped(Converter):
         if not isinstance(value, (dict, list, tuple)):
             return _tag(value) or value
         stored = self._convert(self.encode, value)
-        return {_ESCAPED: list(stored.popitem())} if _is_tagged(stored) else stored
+        if _is_tagged(stored):
+            # The application's own {"$py:UUID": 1} becomes {"$py:dict": ["$py:UUID", 1]}.
+            return {_ESCAPED: list(stored.popitem())}
+        return stored
+
+    def _reject_type_loss(self, value: Any) -> None:
+        """Raises Mismatch if the value, or a key of a dict, would be decoded as another type."""
+        parts = list(value) if isinstance(value, dict) else [value]
+        for part in parts:
+            if isinstance(part, (Enum, tuple)) or dataclasses.is_dataclass(part):
+                raise self.mismatch(part, "it would lose its type; declare the return type")
 
     def decode(self, value: Any) -> Any:
         if not _is_tagged(value):
@@ -360,7 +371,7 @@ ANY = Untyped()
 
 
 def stored_form(value: Any, other: Callable[[Any], Any] = lambda value: value) -> Any:
-    """Encodes a value according to its own class. `other` encodes values of unknown classes."""
+    """Encodes a value by its own class, without tags. `other` encodes unknown classes."""
     if isinstance(value, Enum):
         return stored_form(value.value, other)
     if isinstance(value, dict):
@@ -380,10 +391,11 @@ class Choice(Converter):
     def __init__(self, name: str, values: Iterable[Any]) -> None:
         self.name = name
         self._choices = [(value, stored_form(value)) for value in values]
-        self.stored = tuple({type(stored) for _, stored in self._choices})
+        self.stored_cls = tuple({type(stored) for _, stored in self._choices})
 
     def encode(self, value: Any) -> Any:
         stored = stored_form(value)
+        # decode() rejects unlisted values. The type tells Color.RED from a plain "red".
         if type(self.decode(stored)) is not type(value):
             raise self.mismatch(value, reprlib.repr(value))
         return stored
@@ -420,7 +432,7 @@ class Enumeration(Choice):
 class Collection(Converter):
     """Any number of elements of one type, stored as a list and rebuilt as `concrete`."""
 
-    stored = list
+    stored_cls = list
 
     def __init__(self, name: str, cls: type, concrete: type, item: Converter) -> None:
         self.name, self.cls, self._concrete, self._item = name, cls, concrete, item
@@ -446,7 +458,7 @@ class Collection(Converter):
 class FixedTuple(Converter):
     """A tuple with a type for each position, stored as a list."""
 
-    cls, stored = tuple, list
+    cls, stored_cls = tuple, list
 
     def __init__(self, name: str, items: list[Converter]) -> None:
         self.name, self._items = name, items
@@ -468,7 +480,7 @@ class FixedTuple(Converter):
 class Mapping(Converter):
     """Keys and values of one type each, stored as a map and rebuilt as `concrete`."""
 
-    stored = dict
+    stored_cls = dict
 
     def __init__(
         self, name: str, cls: type, concrete: type, key: Converter, item: Converter
@@ -520,7 +532,7 @@ class Mapping(Converter):
 class Record(Converter):
     """A dataclass, NamedTuple or TypedDict, stored as a map of its fields."""
 
-    stored = dict
+    stored_cls = dict
 
     def __init__(
         self, name: str, cls: Any, fields: dict[str, Converter], required: set[str]
@@ -533,13 +545,14 @@ class Record(Converter):
         )
 
     def encode(self, value: Any) -> Any:
-        if self.cls is dict and isinstance(value, dict):
+        if self.cls is dict and isinstance(value, dict):  # a TypedDict
             self._check_names(value)
         elif type(value) is self.cls:
             value = {name: getattr(value, name) for name in self._fields if hasattr(value, name)}
+        elif isinstance(value, self.cls):
+            raise self.mismatch(value, "a subclass cannot be rebuilt")
         else:
-            is_subclass = isinstance(value, self.cls)
-            raise self.mismatch(value, is_subclass and "a subclass cannot be rebuilt")
+            raise self.mismatch(value)
         return {
             name: _convert_at(name, self._fields[name].encode, item) for name, item in value.items()
         }
@@ -547,7 +560,8 @@ class Record(Converter):
     def decode(self, value: Any) -> Any:
         # Queue.push() stores a named tuple as a list, and PHP does so with an empty array.
         if isinstance(value, list):
-            if len(value) <= (len(self._fields) if issubclass(self.cls, tuple) else 0):
+            fits_named_tuple = issubclass(self.cls, tuple) and len(value) <= len(self._fields)
+            if fits_named_tuple or not value:
                 value = dict(zip(self._fields, value, strict=False))
         self.require(value, dict)
         if unknown := value.keys() - self._fields.keys():  # a newer release may have added them
@@ -557,12 +571,12 @@ class Record(Converter):
         fields = {
             name: _convert_at(name, self._fields[name].decode, item) for name, item in value.items()
         }
-        later = {name: fields.pop(name) for name in self._set_after_init if name in fields}
+        after_init = {name: fields.pop(name) for name in self._set_after_init if name in fields}
         try:
             result = self.cls(**fields)
         except (ValueError, TypeError) as error:
             raise self.mismatch(value, error) from error
-        for name, item in later.items():
+        for name, item in after_init.items():
             object.__setattr__(result, name, item)  # also works if the dataclass is frozen
         return result
 
@@ -573,11 +587,16 @@ class Record(Converter):
             raise self.mismatch(value, f"unknown field {min(map(reprlib.repr, unknown))}")
 
 
+# ---- pydantic models -------------------------------------------------------------------------
+
 _UNSET = "$py:unset"  # the key that lists the stored fields that were not set explicitly
 
 
 def _model_fields(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, Any, str]]:
-    """Yields (path in the stored form, model, name) for the fields of all models in a value."""
+    """Yields (path in the stored form, model, name) for the fields of all models in a value.
+
+    For a user with a nested address, one item is (("address", "zip"), user.address, "zip").
+    """
     items: Iterable[tuple[Any, Any]] = ()
     if getattr(type(value), "__pydantic_root_model__", False):  # a RootModel
         yield from _model_fields(value.root, path)
@@ -598,6 +617,16 @@ def _dotted(path: Iterable[Any]) -> str:
     return ".".join(map(str, path))
 
 
+def _delete_at(stored: Any, path: tuple[Any, ...]) -> bool:
+    """Deletes a nested field. Returns False if a custom serializer has moved or removed it."""
+    try:
+        parent = functools.reduce(operator.getitem, path[:-1], stored)
+        del parent[path[-1]]
+    except (LookupError, TypeError):
+        return False
+    return True
+
+
 class Model(Converter):
     """A pydantic model, stored as a map of its fields and validated by pydantic.
 
@@ -606,7 +635,7 @@ class Model(Converter):
     model_fields_set.
     """
 
-    stored = dict
+    stored_cls = dict
 
     def __init__(self, cls: Any) -> None:
         self.name, self.cls = cls.__name__, cls
@@ -621,7 +650,11 @@ class Model(Converter):
         except self._pydantic_core.PydanticSerializationError as error:
             raise self.mismatch(value, error) from error
         stored = self._mark_unset(value, stored)
-        # Secrets, excluded fields, serializers and validators can all change a value on the way.
+        self._check_round_trip(value, stored)
+        return stored
+
+    def _check_round_trip(self, value: Any, stored: Any) -> None:
+        """Raises Mismatch if a secret, exclusion, serializer or validator changes a field."""
         rebuilt = dict(self.decode(stored))
         for name, item in value:
             if rebuilt.get(name) != item:
@@ -630,7 +663,6 @@ class Model(Converter):
                     f"a {type_name(item)} that model_dump() and model_validate() change",
                     [name],
                 )
-        return stored
 
     def _mark_unset(self, value: Any, stored: Any) -> Any:
         """Returns `stored` with the paths of the unset fields, such as "address.zip", in _UNSET.
@@ -642,15 +674,14 @@ class Model(Converter):
         for path, model, name in _model_fields(value):
             if name in model.model_fields_set:
                 continue
-            if getattr(model, name) is None:
-                with contextlib.suppress(LookupError, TypeError):  # a serializer changed the form
-                    stored_model = functools.reduce(operator.getitem, path[:-1], stored)
-                    del stored_model[name]
-                    continue
+            if getattr(model, name) is None and _delete_at(stored, path):
+                continue
             unset.append(_dotted(path))
         if not unset:
             return stored
-        return {**({"root": stored} if self.cls.__pydantic_root_model__ else stored), _UNSET: unset}
+        if self.cls.__pydantic_root_model__:  # its stored form need not be a dict
+            return {"root": stored, _UNSET: unset}
+        return {**stored, _UNSET: unset}
 
     def decode(self, value: Any) -> Any:
         if not isinstance(value, dict) or not isinstance(value.get(_UNSET), list):
@@ -673,6 +704,8 @@ class Model(Converter):
             found = f"{type_name(first['input'])} ({first['msg']})"
             raise Mismatch(f"a valid {self.name}", found, first["loc"]) from None
 
+
+# ---- unions ----------------------------------------------------------------------------------
 
 # Maps (method, union, id(value)) to (result, Mismatch or None, value).
 _union_cache: contextvars.ContextVar[dict[Any, Any]] = contextvars.ContextVar("results")
@@ -711,8 +744,12 @@ def _memoized(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 class Union(Converter):
     """One of several types, its members.
 
-    A stored value is decoded by the member that its tag names, or else by the first that fits. If
-    none fits and only one was plausible, that member's more precise Mismatch is raised.
+    A stored value is decoded by the member that its tag names, or else by the first that fits. In
+    `str | UUID`, both members are stored as strings, and str fits first. encode() therefore gives
+    a UUID a tag, so that it does not arrive as a str.
+
+    If no member fits, but exactly one has the right class, that member's Mismatch is raised. For
+    `list[int] | None` and ["a"], the error then names the wrong element.
     """
 
     def __init__(self, name: str, members: list[Converter]) -> None:
@@ -739,7 +776,7 @@ class Union(Converter):
                 if isinstance(value, member.cls):
                     failures.append(mismatch)
             else:
-                return self._unambiguous(member, value, stored)
+                return self._tag_if_ambiguous(member, value, stored)
         raise failures[0] if len(failures) == 1 else self.mismatch(value)
 
     def decode(self, value: Any) -> Any:
@@ -751,13 +788,16 @@ class Union(Converter):
 
     @_memoized
     def _decode_closest(self, value: Any) -> Any:
-        """Returns decode_with_ignored() of the first member that ignores the fewest fields."""
+        """Returns decode_with_ignored() of the first member that ignores the fewest fields.
+
+        In `Point2D | Point3D`, both can decode {x, y, z}, but Point2D would ignore z.
+        """
         failures, candidates = [], []
         for member in self._decoding_order(value):
             try:
                 result, ignored = decode_with_ignored(member, value)
             except Mismatch as mismatch:
-                if isinstance(value, member.stored):
+                if isinstance(value, member.stored_cls):
                     failures.append(mismatch)
             else:
                 if not ignored:
@@ -769,14 +809,14 @@ class Union(Converter):
 
     def _decoding_order(self, stored: Any) -> list[Converter]:
         """Members that are stored in this form come first, so 1 stays an int in `float | int`."""
-        return sorted(self._members, key=lambda member: not isinstance(stored, member.stored))
+        return sorted(self._members, key=lambda member: not isinstance(stored, member.stored_cls))
 
     def _tagged_member(self, stored: Any) -> Converter | None:
         """Returns the member that a tagged value selects."""
         tagged = _TAGGED.get(next(iter(stored))) if _is_tagged(stored) else None
         return tagged if tagged in self._members else None
 
-    def _unambiguous(self, chosen: Converter, value: Any, stored: Any) -> Any:
+    def _tag_if_ambiguous(self, chosen: Converter, value: Any, stored: Any) -> Any:
         """Adds a tag, or raises Mismatch, if decode() would give `stored` to another member."""
         other = self._tagged_member(stored) or self._earlier_member(chosen, value, stored)
         if other is None:
@@ -796,6 +836,8 @@ class Union(Converter):
                 rebuilt, ignored = decode_with_ignored(member, stored)
             except Mismatch:
                 continue
-            if not ignored:
-                return None if type(rebuilt) is type(value) and rebuilt == value else member
+            if ignored:
+                continue  # decode() prefers `chosen`, which knows all the fields
+            is_same_value = type(rebuilt) is type(value) and rebuilt == value
+            return None if is_same_value else member
         return None

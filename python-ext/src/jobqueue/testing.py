@@ -38,6 +38,7 @@ __all__ = ["JobTester"]
 
 _MAX_JOBS = 10_000  # per run_pending(), which would never end if jobs keep pushing jobs
 _POLL_SECONDS = 0.05
+_NO_TRANSACTION = 0  # the label of a push that cannot be rolled back
 _SUCCESSFUL = (
     _core.OUTCOME_DONE,
     _core.OUTCOME_RELEASED,
@@ -62,8 +63,10 @@ class JobTester:
     def __init__(self, worker: Worker | None = None) -> None:
         self.worker = worker or Worker(Queue("memory:"))
         self.queue = self.worker.queue
-        # Each job has the label by which MemoryTransactions reports a rollback of its push, or 0.
-        self._pushes: list[tuple[JobInfo, int]] = []
+        # All pushes, even those that were rolled back. A push through Queue.using() has a number,
+        # its label, which appears in self._transactions.rolled_back after a rollback.
+        self._push_log: list[tuple[JobInfo, int]] = []
+        # The failures of the job that has just run.
         self._errors: list[BaseException] = []
         # Its length is the number of pushes and runs in progress. Unlike an integer, a list can be
         # changed atomically from any thread.
@@ -71,7 +74,7 @@ class JobTester:
         self._at_exit = ExitStack()
 
     def __enter__(self) -> JobTester:
-        self.worker._core.set_tested(True)
+        self.worker._core.set_tested(True)  # switches to the store in memory
         self._transactions = MemoryTransactions(self.queue, self._at_exit)
         self._previous_default = tasks._default
         tasks.set_default(self.queue)
@@ -101,26 +104,21 @@ class JobTester:
         these values, among others. A parameter that the task lacks raises TypeError. The members of
         a flow count as pushed as soon as it is created; callbacks and child jobs once they run.
         """
-        self.queue._store_committed()
+        self.queue._store_committed()  # Django holds pushes back until their atomic() block ends
         name = _name_of(task)
-        jobs = [job for job in self._pushed if name in (None, job.name)]
+        jobs = [job for job in self._surviving_pushes() if name in (None, job.name)]
         if _is_django_project():
             from .django._discovery import declared
             from .django.testing import _calls_with
 
-            for other in declared.values():
-                if name in (None, other.module_path):
-                    self._require_own_queue(other.get_backend())
+            # `declared` has the project's Django tasks by name. A task whose backend pushes
+            # elsewhere would wrongly appear not to have been pushed.
+            for django_task in declared.values():
+                if name in (None, django_task.module_path):
+                    self._require_own_queue(django_task.get_backend())
             if name in declared:
                 return _calls_with(declared[name], jobs, arguments)
-        defaults = set()  # the selected arguments that a call may have omitted
-        if isinstance(task, Task):
-            task._signature.bind_partial(**arguments)
-            parameters = task._signature.parameters.values()
-            defaults = {p.name for p in parameters if (p.name, p.default) in arguments.items()}
-            arguments = task._arguments.encode(arguments)
-        expected = _core.decode(_core.encode(arguments))  # for example, a tuple becomes a list
-        return [job for job in jobs if _contains(job.payload, expected, defaults)]
+        return _with_arguments(task, jobs, arguments)
 
     def _require_own_queue(self, backend: Any) -> None:
         if getattr(backend, "queue", None) is not self.queue:
@@ -136,7 +134,7 @@ class JobTester:
         if not jobs:
             wanted = str(_name_of(task)) + (f" with {arguments!r}" if arguments else "")
             raise AssertionError(
-                f"{wanted} was not pushed; pushed jobs:{_format_jobs(self._pushed)}"
+                f"{wanted} was not pushed; pushed jobs:{_format_jobs(self._surviving_pushes())}"
             )
         return jobs[-1]
 
@@ -146,15 +144,16 @@ class JobTester:
         if jobs := self.pushed(task, **arguments):
             raise AssertionError(f"unexpected jobs were pushed:{_format_jobs(jobs)}")
 
-    @property
-    def _pushed(self) -> list[JobInfo]:
+    def _surviving_pushes(self) -> list[JobInfo]:
+        """Returns the pushed jobs, without those whose transaction was rolled back."""
         self._transactions.apply_rollbacks()
-        return [job for job, label in self._pushes if label not in self._transactions.rolled_back]
+        return [job for job, label in self._push_log if label not in self._transactions.rolled_back]
 
     def _record_push(self, event: Event) -> None:
-        # A member of a flow cannot be found while it waits for other members.
+        # A member of a flow is not in the queue while it waits for other members, so the event
+        # carries its description.
         if job := self.queue.find(event.data["id"]) or event.data.get("info"):
-            self._pushes.append((job, current_label.get()))
+            self._push_log.append((job, current_label.get()))
 
     # ---- running jobs ------------------------------------------------------------------------
 
@@ -190,9 +189,13 @@ class JobTester:
 
     def _run(self, raise_errors: bool) -> int:
         count = 0
-        while self._check_run(self.worker._run_one(self._queues()), count, raise_errors):
+        while True:
+            has_run = self.worker._run_one(self._queues())
+            self._flush_errors(raise_errors)
+            if not has_run:
+                return count
             count += 1
-        return count
+            _check_not_endless(count)
 
     async def arun_pending(self, *, raise_errors: bool = True) -> int:
         """run_pending() for async tests.
@@ -209,19 +212,26 @@ class JobTester:
         with ThreadPoolExecutor(1, "jobqueue-test") as thread:
             worker._runner = runner = _TestLoopRunner(worker._core, asyncio.get_running_loop())
             try:
-                while self._check_run(await self._run_next_in(thread, runner), count, raise_errors):
+                while True:
+                    has_run = await self._run_next_in(thread, runner)
+                    self._flush_errors(raise_errors)
+                    if not has_run:
+                        break
                     count += 1
+                    _check_not_endless(count)
             finally:
                 runner.close()
                 worker._runner = own_runner
         return count
 
     async def _run_next_in(self, thread: ThreadPoolExecutor, runner: _TestLoopRunner) -> bool:
+        """Runs one job in `thread`, and returns whether there was one."""
         context = contextvars.copy_context()
         queues = self._queues()
         run = asyncio.wrap_future(thread.submit(lambda: context.run(self.worker._run_one, queues)))
         try:
-            # A handler's timeout signals the other thread, but Python handles it in this one.
+            # A handler's timeout is a Unix signal to the other thread. Python runs signal handlers
+            # only in the main thread, so this thread must wake up regularly.
             while not run.done():
                 await asyncio.wait([run], timeout=_POLL_SECONDS)
             return run.result()
@@ -236,17 +246,11 @@ class JobTester:
         self.queue._store_committed()
         return self.queue.queues()
 
-    def _check_run(self, ran: bool, earlier_jobs: int, raise_errors: bool) -> bool:
-        """Returns `ran`, whether a job has just run, unless it raises that job's failure.
-
-        It also raises if the number of `earlier_jobs` suggests an endless loop.
-        """
+    def _flush_errors(self, raise_errors: bool) -> None:
+        """Forgets the saved failures. With `raise_errors`, raises the first of them."""
         errors, self._errors = self._errors, []
         if errors and raise_errors:
             raise errors[0]
-        if ran and earlier_jobs >= _MAX_JOBS:
-            raise AssertionError(f"jobs are still pending after {_MAX_JOBS} have run")
-        return ran
 
     def _is_expected(self, attempt: Attempt) -> bool:
         """Whether a test continues after this attempt, which has raised no exception."""
@@ -256,24 +260,38 @@ class JobTester:
         """Runs after each attempt, and saves its failure for run_pending() to raise."""
         # Pushes that the job has rolled back must be gone before the worker acts on them.
         self._transactions.apply_rollbacks()
+        self._record_unannounced_push(attempt)
 
-        job, error = attempt.job, attempt.error or attempt.decode_error
-        # The C library pushes a flow's callbacks and child jobs without the event job.pushed, so
-        # they are recorded when they run. The exact type excludes the attempts of failure hooks.
-        if job.flow_id and type(attempt) is Attempt and all(job.id != j.id for j in self._pushed):
-            if info := self.queue.find(job.id):
-                self._pushes.append((info, 0))
-
-        if error is None and attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
-            error = AssertionError(
-                f'the job "{job.name}" has no handler; add one with worker.register(task)'
-            )
-        elif error is None and not self._is_expected(attempt):
-            outcome = _core.outcome_name(attempt.outcome)
-            error = AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
+        error = self._failure_of(attempt)
         is_cancelled = isinstance(error, JobUndone) and error.reason == "cancelled"
         if error is not None and not is_cancelled:
             self._errors.append(error)
+
+    def _record_unannounced_push(self, attempt: Attempt) -> None:
+        """Records a flow's callback or a child job, which is pushed without a job.pushed event."""
+        job = attempt.job
+        is_failure_hook = type(attempt) is not Attempt  # hooks use a subclass
+        if not job.flow_id or is_failure_hook:
+            return
+        if any(job.id == known.id for known in self._surviving_pushes()):
+            return
+        if info := self.queue.find(job.id):
+            self._push_log.append((info, _NO_TRANSACTION))
+
+    def _failure_of(self, attempt: Attempt) -> BaseException | None:
+        """Returns the attempt's exception, or an AssertionError if it failed without one."""
+        job = attempt.job
+        error: BaseException | None = attempt.error or attempt.decode_error
+        if error is not None:
+            return error
+        if attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
+            return AssertionError(
+                f'the job "{job.name}" has no handler; add one with worker.register(task)'
+            )
+        if self._is_expected(attempt):
+            return None
+        outcome = _core.outcome_name(attempt.outcome)
+        return AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
 
     # ---- immediate mode ----------------------------------------------------------------------
 
@@ -283,13 +301,17 @@ class JobTester:
         Delayed jobs still need advance(). A push during another push or a job runs nothing itself,
         because the outer call will. The jobs that a job pushes therefore run after it.
         """
-        # Test clients push from other threads, which cannot install the handler for timeouts.
+        # A job's timeout arrives as SIGURG. Only the main thread can install a signal handler, and
+        # an HTTP test client may push from another thread, so the handler is installed now.
         previous = signal.signal(signal.SIGURG, _core.interrupt)
         self._at_exit.callback(signal.signal, signal.SIGURG, previous or signal.SIG_DFL)
         for method in PUSH_METHODS:
-            for name, wrapper in (method, self._push_and_run), (f"a{method}", self._apush_and_run):
-                wrapped = partial(wrapper, getattr(self.queue, name))
-                self._at_exit.enter_context(patch.object(self.queue, name, wrapped))
+            self._wrap_queue_method(method, self._push_and_run)
+            self._wrap_queue_method(f"a{method}", self._apush_and_run)
+
+    def _wrap_queue_method(self, name: str, wrapper: Callable[..., Any]) -> None:
+        wrapped = partial(wrapper, getattr(self.queue, name))
+        self._at_exit.enter_context(patch.object(self.queue, name, wrapped))
 
     @contextmanager
     def _counted_call(self) -> Iterator[None]:
@@ -303,7 +325,8 @@ class JobTester:
         """Pushes, and then runs the pending jobs if this is the only active call."""
         with self._counted_call():
             result = push(*args, **options)
-            current_label.set(0)  # what the jobs push is not part of this push's transaction
+            # What the jobs push is not part of this push's transaction.
+            current_label.set(_NO_TRANSACTION)
             if len(self._active_calls) == 1 and is_loop_running():
                 # This call blocks its thread's event loop, so async handlers need another thread.
                 context = contextvars.copy_context()
@@ -316,7 +339,7 @@ class JobTester:
     async def _apush_and_run(self, push: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
         with self._counted_call():
             result = await push(*args, **options)
-            current_label.set(0)
+            current_label.set(_NO_TRANSACTION)
             if len(self._active_calls) == 1:
                 await self._arun(raise_errors=True)
         return result
@@ -333,6 +356,8 @@ class _TestLoopRunner(Runner):
         core.set_cancel_callback(self.cancel_handler)
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
+        """Blocks until `value` is done. Returns (True, its result) or (False, its exception)."""
+
         async def run() -> tuple[bool, Any]:
             try:
                 return True, await await_result(value)
@@ -356,6 +381,11 @@ class _TestLoopRunner(Runner):
         self._core.set_cancel_callback(None)
 
 
+def _check_not_endless(jobs_run: int) -> None:
+    if jobs_run > _MAX_JOBS:
+        raise AssertionError(f"jobs are still pending after {_MAX_JOBS} have run")
+
+
 def _is_django_project() -> bool:
     apps = getattr(sys.modules.get("django.apps"), "apps", None)
     has_task_api = "jobqueue.django.backend" in sys.modules
@@ -369,6 +399,19 @@ def _name_of(task: object) -> str | None:
     if name is not None and not isinstance(name, str):
         raise TypeError(f"expected a @task or a job name, got {type(task).__name__}")
     return name
+
+
+def _with_arguments(task: object, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
+    """Returns the jobs whose payload has these arguments."""
+    # For `def send(copies=1)`, the selection copies=1 also matches a call without `copies`.
+    defaults = set()
+    if isinstance(task, Task):
+        task._signature.bind_partial(**arguments)  # raises TypeError for an unknown parameter
+        parameters = task._signature.parameters.values()
+        defaults = {p.name for p in parameters if (p.name, p.default) in arguments.items()}
+        arguments = task._arguments.encode(arguments)
+    expected = _core.decode(_core.encode(arguments))  # for example, a tuple becomes a list
+    return [job for job in jobs if _contains(job.payload, expected, defaults)]
 
 
 def _contains(payload: Any, expected: dict[str, Any], defaults: set[str]) -> bool:

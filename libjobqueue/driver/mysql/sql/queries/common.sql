@@ -12,14 +12,15 @@
 -- - A section in [brackets] is repeated for each row or list element (client/client.h).
 --
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
--- The journal is the table of job events for the coordinator, the code that applies limits and
--- advances flows. Attachments are named values that are stored with a job, such as the results of
--- its steps.
+--
+-- Rate and concurrency limits apply to groups of jobs, such as those of one tenant. A job with a
+-- group is "blocked" until the coordinator, the code that applies limits, "admits" it. The column
+-- `admission` is then nonzero. The coordinator learns of changes to jobs from a table of events,
+-- the "journal".
 
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
 -- value is its worker's key. A rescued job is one that became ready again because its worker's
 -- lease expired. A successor is a job that waits for a reserved job to release its unique key.
--- A blocked job belongs to a group, and waits for the coordinator to admit it.
 -- constant: STATE_READY = 0
 -- constant: STATE_RESCUED = 1
 -- constant: STATE_DELAYED = 2
@@ -35,7 +36,8 @@
 -- constant: CATEGORY_RETRY = 1
 -- constant: CATEGORY_CANCELLED = 2
 
--- jobqueue_job.due_state of a cancelled job.
+-- jobqueue_job.due is when a delayed job becomes ready, a done job expires, or a dead job died.
+-- due_state says which: it is STATE_DELAYED, STATE_DONE, STATE_DEAD, or this for a cancelled job.
 -- constant: DUE_CANCELLED = 7
 
 -- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
@@ -63,7 +65,8 @@
 (CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)
 
 -- fragment: capacity_version
--- Changes whenever the capacity of any queue changes.
+-- A number that changes whenever the capacity (maximum size) of any queue changes. It is kept in
+-- the row with the empty name.
 IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 
 -- fragment: count_cancelled(name)
@@ -95,15 +98,17 @@ CASE j.state_or_worker
 END
 
 -- fragment: category_of_waiting_job
--- A job is a retry if an attempt has failed or crashed. It is also one if it suspended itself to
--- repeat a failed step of its handler, which shows as an error without an awaited signal.
+-- A job is a retry if an attempt has failed or crashed, or if it waits for a "step retry": a
+-- handler can consist of steps with their own retries. When a step fails, the job stores the error
+-- and suspends itself for the backoff, while `failures` stays 0. If `awaited` is set, the job has
+-- instead suspended itself to wait for something else, such as a signal.
 IF(failures > 0 OR crashes > 0 OR (suspensions > 0 AND awaited IS NULL AND error IS NOT NULL),
     {CATEGORY_RETRY}, {CATEGORY_OTHER})
 
 -- fragment: retrying_jobs
--- The FROM and WHERE clauses for the jobs j that wait for another try after a failure. A job that
--- only repeats a step counts while it is delayed. The last condition excludes jobs that a live
--- worker has reserved.
+-- The FROM and WHERE clauses for the jobs j that wait for another try after a failure. A step retry
+-- counts only while the job is delayed, and not if the handler has released the job, since the
+-- delay may then come from the release. The last condition excludes jobs that a live worker holds.
 jobqueue_job j FORCE INDEX (jobqueue_job_queue)
 WHERE queue = :queue AND category = {CATEGORY_RETRY} AND died_at = 0 AND awaited IS NULL
     AND (failures > 0 OR crashes > 0 OR (releases = 0 AND {unreserved_state} = {DELAYED}))
@@ -132,25 +137,25 @@ snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, rescued = 0, c
 awaited = NULL, category = {CATEGORY_OTHER}
 
 -- fragment: in_queue(queue)
--- Selects a queue's jobs that are not blocked. The server can only read them in the order of
--- jobqueue_job_state if block_key is given, because that column precedes the rank.
+-- Selects a queue's jobs that are not blocked, which have an empty block_key. The index
+-- jobqueue_job_state is (state_or_worker, queue, block_key, rank, available_at, seq), so it yields
+-- jobs in delivery order only if the query fixes block_key.
 queue = {queue} AND block_key = X''
 
 -- fragment: try_lock(condition)
--- Locks the row `candidate` by its primary key. True if no other transaction had locked it and it
--- still meets the condition. A scan with this test does not lock the index that it reads. That
--- matters while another client's snapshot keeps InnoDB from purging: a locking scan looks up the
--- row of every deleted index entry, whereas a plain one skips hundreds of them per page.
+-- For the WHERE clause of a query whose rows have the alias `candidate`. Locks the candidate's job
+-- by its primary key. True if no other transaction had locked the job, and its current version,
+-- `latest`, meets the condition.
+--
+-- FOR UPDATE on the outer query would be simpler, but can be slow. While another client keeps a
+-- snapshot open, as a backup does, the entries of deleted jobs pile up in the indexes. A locking
+-- scan looks up the row of each such entry, whereas a plain scan skips hundreds of them per page.
 (SELECT {condition} FROM jobqueue_job latest FORCE INDEX (PRIMARY)
  WHERE latest.seq = candidate.seq FOR UPDATE SKIP LOCKED)
 
--- fragment: in_group(name)
--- Selects the blocked jobs of a group, with either form of block_key (see new_block_key). Names
--- contain no zero byte, so no other group is in between.
-block_key BETWEEN {name} AND CONCAT({name}, X'00')
-
 -- fragment: group_without_suffix
--- The group with which the job was pushed, without the suffix that the coordinator may have added.
+-- The group with which the job was pushed. If a limit applies to only some jobs of a group, the
+-- coordinator sets them apart by appending LANE_SEPARATOR and a suffix to their group_name.
 SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 
 -- fragment: ready_or_blocked
@@ -158,22 +163,30 @@ SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 IF(group_name IS NULL, {STATE_READY}, {STATE_BLOCKED})
 
 -- fragment: new_block_key
--- block_key sorts blocked jobs by group, and is empty for other jobs. It is the group's name and a
--- zero byte. A job that the limits had admitted before (admission is not 0) gets no zero byte, and
--- so sorts ahead of the rest of its group.
+-- block_key sorts blocked jobs by group, and is empty for other jobs. In the group "acme", it is
+-- normally "acme\0". A job that was admitted and is now blocked again gets "acme", so that it sorts
+-- ahead of the rest of its group.
 IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00')), X'')
 
+-- fragment: in_group(name)
+-- Selects the blocked jobs of a group, with either form of block_key. Names contain no zero byte,
+-- so no other group is in between.
+block_key BETWEEN {name} AND CONCAT({name}, X'00')
+
 -- fragment: match_new_state
--- Follows the assignment that makes a job delayed, ready or blocked, and updates the columns that
--- depend on the state. Each assignment sees the results of those before it. The caller must report
--- a job with a group in the journal (journal.c). Setting the lowest bit of the rank marks the job
--- as not admitted.
+-- Updates the columns that depend on the state, when a job becomes delayed, ready or blocked. In an
+-- UPDATE, it must follow the assignment to state_or_worker, because MySQL assigns from left to
+-- right. If the job has a group, the caller must also write a journal entry (journal.c).
+--
+-- `rank` is the delivery order: 2 * (9 - priority), plus 1 unless the job was admitted. Setting the
+-- lowest bit takes away an admitted job's precedence within its priority.
 due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), due_state = {STATE_DELAYED},
 block_key = {new_block_key},
 admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission), `rank` = `rank` | 1
 
 -- fragment: journal_columns
--- The columns that jobq__mysql_read_journal_job() reads.
+-- The columns that jobq__mysql_read_journal_job() reads. `journaled` means that the job's end must
+-- be reported in the journal, for example to advance its batch.
 queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 
 -- fragment: has_journal(queue)
@@ -198,8 +211,10 @@ due_state = IF(reason = {REASON_CANCELLED}, {DUE_CANCELLED}, {STATE_DEAD}),
 keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: last_boundary
--- Two marker rows enclose a job's attachments, to keep InnoDB's gap locks away from other jobs. The
--- first has the empty name, and the last has this one.
+-- Attachments are named values that are stored with a job, such as the results of its steps. When
+-- InnoDB deletes a range of rows, it also locks the gaps next to them, which could block inserts
+-- for the neighbouring job. Two "boundary" rows therefore enclose each job's attachments. The first
+-- has the empty name, and this fragment is the name of the last.
 REPEAT(X'FF', 256)
 
 -- fragment: between_boundaries

@@ -1,27 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- Builds the job descriptions that list.c decodes. A job info is a list:
+-- Describes a job for listings and lookups, as a list of 22 fields that list.c decodes.
 --
---    1  paging cursor                  11  reason of death
---    2  state                         12  time of death or expiry, or a marker (records.lua)
---    3  queue name                    13  the encoded job
---    4  job id                        14  rescue counters
---    5  priority                      15  last error
---    6  entry id ('' for a record)    16  history
---    7  delivery count                17  cancel request (JOBQ_CANCEL_*)
---    8  worker                        18  end of the retention (0: unlimited)
---    9  expiry of its lease           19  progress or result
---   10  encoded metadata              20  whether it owns or awaits its unique key (JOBQ_UNIQUE_*)
---                                     21  key of the attachment that it waits for
---                                     22  size of the body if it is omitted as large, or 0
+-- A job is stored in one of two ways, and each has a function that returns the same fields:
 --
--- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
--- stream entries. The rescue counters are newer crash and stall counts than those in the metadata,
--- stored when a worker's lease expired. Attachments are values stored with a job, such as signals.
+--   entry_info    a ready or reserved job, which is an entry of a Redis stream
+--   record_info   a delayed, blocked, done or dead job, which is a "record" in the hash :jobs
 --
--- The parameter `source` has the fields `queue` (the start of its key names), `name` (of the
--- queue), `now` and `form`. The form is RDS_FORM_WHOLE, RDS_FORM_WITHOUT_LARGE (omit large bodies
--- and results) or RDS_FORM_KEYS_ONLY (omit the header, body, error, history and result).
+-- Both consist of the encoded `job` (job.lua), whose last parts are the header (its options) and
+-- the body (its payload), and of encoded metadata (metadata.lua), which has its counters and times.
+--
+-- The parameter `source` says where and how to read:
+--
+--   queue   the prefix of the queue's Redis keys
+--   name    the queue's name
+--   now     the current time
+--   form    RDS_FORM_WHOLE, RDS_FORM_WITHOUT_LARGE (omit large bodies and results), or
+--           RDS_FORM_KEYS_ONLY (omit the header, body, error, history and result)
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -41,6 +36,7 @@ end
 
 -- Returns the size of the job's body if the reply omits it as large, and otherwise 0.
 local function omitted_bytes(source, job)
+    -- The first test avoids parsing a small job. field_ends() returns nil for a malformed one.
     if is_omitted(source, #job) and field_ends(job) and is_omitted(source, body_size(job)) then
         return body_size(job)
     end
@@ -52,8 +48,8 @@ local function visible_part(source, job)
     if omitted_bytes(source, job) > 0 then
         return without_body(job)
     elseif source.form == RDS_FORM_KEYS_ONLY then
-        local _, _, _, _, dedup_end = field_ends(job) -- the header and the body follow
-        return job:sub(1, dedup_end or #job)
+        local _, _, _, _, last_before_header = field_ends(job)
+        return job:sub(1, last_before_header or #job)
     end
     return job
 end
@@ -70,6 +66,7 @@ local function read_details(source, id)
     end
 end
 
+-- Returns whether the job owns its unique key, is the "successor" that waits for it, or neither.
 local function unique_key_role(source, id, job)
     local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
     if key and call('HGET', source.queue .. ':unique', key) == id then
@@ -80,7 +77,9 @@ local function unique_key_role(source, id, job)
     return JOBQ_UNIQUE_NONE
 end
 
--- Returns field 21. It is absent if the job has no attachments, and empty if it waits for none.
+-- Attachments are named values that are stored with a job, such as a signal that was sent to it.
+-- Returns the name of the attachment for which the job waits, as an optional string. The name is
+-- absent if the job has no attachments, and empty if the job has some but is not waiting.
 local function read_awaited(source, id)
     return optional(queue_has_attachments(source.queue) and
         call('HGET', attachments_key(source.queue, id), AWAITED_FIELD))
@@ -95,6 +94,7 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
     if consumer then -- only an entry that was delivered has these
         local location = priority .. ':' .. entry_id
         cancel, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
+        -- If a worker's lease has expired, these supersede the crash counts in the metadata.
         rescue_counters = call('HGET', queue .. ':rescued', location)
         encoded_meta = current_meta(queue, location, encoded_meta)
     end
@@ -103,17 +103,29 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
     local is_reserved = expires_at > source.now
 
     return {
-        cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority,
-        entry_id, count, is_reserved and worker or '', expires_at,
-        encoded_meta,
-        0, 0, -- no reason of death or record's time
-        visible_part(source, job),
-        rescue_counters or '',
-        optional(last_error), history or '',
-        cancel or '',
-        0, -- no retention
+        cursor,                                         --  1 paging cursor
+        is_reserved and JOBQ_RESERVED or JOBQ_READY,    --  2 state
+        source.name,                                    --  3 queue name
+        id,                                             --  4 job id
+        priority,                                       --  5 priority
+        entry_id,                                       --  6 stream entry id
+        count,                                          --  7 delivery count
+        is_reserved and worker or '',                   --  8 worker
+        expires_at,                                     --  9 expiry of the worker's lease
+        encoded_meta,                                   -- 10 metadata
+        0,                                              -- 11 reason of death
+        0,                                              -- 12 time of death or expiry
+        visible_part(source, job),                      -- 13 encoded job
+        rescue_counters or '',                          -- 14 rescue counters
+        optional(last_error),                           -- 15 last error
+        history or '',                                  -- 16 earlier attempts
+        cancel or '',                                   -- 17 cancel request (JOBQ_CANCEL_*)
+        0,                                              -- 18 end of the retention (0: unlimited)
+        -- 19 this delivery's progress, or else the stored result; neither with KEYS_ONLY
         optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
-        unique_key_role(source, id, job), read_awaited(source, id), omitted_bytes(source, job),
+        unique_key_role(source, id, job),               -- 20 JOBQ_UNIQUE_*
+        read_awaited(source, id),                       -- 21 awaited attachment
+        omitted_bytes(source, job),                     -- 22 size of an omitted body
     }
 end
 
@@ -121,22 +133,34 @@ end
 local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
     local state = reported_state(record, source.now)
-    local expires_at = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
+    -- Only done and dead jobs have a retention period.
+    local kept_until = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
     if result and state == JOBQ_DONE and is_omitted(source, #result) then
         result = nil
     end
 
     return {
-        cursor, state, source.name, id, record.priority,
-        '', 0, '', 0, -- no entry id, delivery count, worker or lease
-        record.meta,
-        record.reason, record.time,
-        visible_part(source, record.job),
-        '', -- no rescue counters
-        optional(last_error), history or '',
-        '', -- a cancel request is in the metadata
-        expires_at, optional(result),
-        unique_key_role(source, id, record.job), read_awaited(source, id),
-        omitted_bytes(source, record.job),
+        cursor,                                         --  1 paging cursor
+        state,                                          --  2 state
+        source.name,                                    --  3 queue name
+        id,                                             --  4 job id
+        record.priority,                                --  5 priority
+        '',                                             --  6 stream entry id
+        0,                                              --  7 delivery count
+        '',                                             --  8 worker
+        0,                                              --  9 expiry of the worker's lease
+        record.meta,                                    -- 10 metadata
+        record.reason,                                  -- 11 reason of death
+        record.time,                                    -- 12 depends on the state (records.lua)
+        visible_part(source, record.job),               -- 13 encoded job
+        '',                                             -- 14 rescue counters
+        optional(last_error),                           -- 15 last error
+        history or '',                                  -- 16 earlier attempts
+        '',                                             -- 17 cancel request: in the metadata
+        kept_until,                                     -- 18 end of the retention (0: unlimited)
+        optional(result),                               -- 19 progress or result
+        unique_key_role(source, id, record.job),        -- 20 JOBQ_UNIQUE_*
+        read_awaited(source, id),                       -- 21 awaited attachment
+        omitted_bytes(source, record.job),              -- 22 size of an omitted body
     }
 end
