@@ -5,8 +5,8 @@
  * reader does not recurse and never allocates based on a declared size.
  *
  * Each call yields one token: a scalar, or the start of a list or map with its length. A frame is a
- * list or map that is still open. A parameter named `at` is the offset at which the current value
- * began, for error messages.
+ * list or map that is still open. `reader->at` is the offset of the next unread byte. `value_at` is
+ * the offset at which the current value began, for error messages.
  */
 #include "payload/reader.h"
 
@@ -111,14 +111,15 @@ static int report_error(const jobq_reader *reader)
                            reader->error_offset, reader->message);
 }
 
-int jobq__reader_fail(jobq_reader *reader, jobq_problem problem, size_t at, const char *message)
+int jobq__reader_fail(jobq_reader *reader, jobq_problem problem, size_t value_at,
+                      const char *message)
 {
     if (reader->code)
         return reader->code;
     reader->code = JOBQ_EPAYLOAD;
     reader->problem = problem;
     reader->message = message;
-    reader->error_offset = at;
+    reader->error_offset = value_at;
     return report_error(reader);
 }
 
@@ -128,30 +129,33 @@ int jobq__reader_nomem(jobq_reader *reader)
     return report_error(reader);
 }
 
-static int truncated(jobq_reader *reader, size_t at, const char *message)
+static int truncated(jobq_reader *reader, size_t value_at, const char *message)
 {
-    return jobq__reader_fail(reader, JOBQ_PROBLEM_TRUNCATED, at, message);
+    return jobq__reader_fail(reader, JOBQ_PROBLEM_TRUNCATED, value_at, message);
 }
 
-static int malformed(jobq_reader *reader, size_t at, const char *message)
+static int malformed(jobq_reader *reader, size_t value_at, const char *message)
 {
-    return jobq__reader_fail(reader, JOBQ_PROBLEM_MALFORMED, at, message);
+    return jobq__reader_fail(reader, JOBQ_PROBLEM_MALFORMED, value_at, message);
 }
 
 /* ---- containers and keys --------------------------------------------------------------------- */
 
 /* Opens a frame for a list of `count` values or a map of `count` pairs. Returns 0 or an error
  * code. */
-int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t at)
+int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t value_at)
 {
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
     jobq__frame *frame;
 
+    /* An object that only wraps the payload (`outer_levels`) does not count towards the limit. */
     if (reader->depth == JOBQ_MAX_DEPTH + reader->outer_levels)
-        return jobq__reader_fail(reader, JOBQ_PROBLEM_TOO_DEEP, at,
+        return jobq__reader_fail(reader, JOBQ_PROBLEM_TOO_DEEP, value_at,
                                  "more than 64 levels of nested lists and maps");
+    /* Every value takes at least one byte, including the `pending` ones that the enclosing
+     * containers still expect. A caller can therefore safely allocate room for `count` values. */
     if (reader->format == JOBQ_FORMAT_MSGPACK && reader->pending + values > reader->n - reader->at)
-        return truncated(reader, at,
+        return truncated(reader, value_at,
                          "a list or map declares more values than there are bytes left");
     reader->pending += values;
     frame = &reader->frames[reader->depth++];
@@ -171,22 +175,23 @@ void jobq__reader_leave(jobq_reader *reader)
     reader->decoded_keys.n = frame->decoded_keys;
 }
 
-/* Adds a key to the innermost map, and fails if it is a duplicate or has the wrong type. A string
- * key's text is at `offset` in the buffer that `base` selects (JOBQ__KEY_*). */
-int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offset, size_t at)
+/* Adds a key to the innermost map, and fails if it is a duplicate or has the wrong type. The text
+ * of a string key is at `offset` in the input if `base` is JOBQ__KEY_INPUT, or in
+ * reader->decoded_keys if it is JOBQ__KEY_DECODED (a JSON key that had escapes). */
+int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offset, size_t value_at)
 {
     jobq__frame *frame = &reader->frames[reader->depth - 1];
     int rc;
 
     if (key->kind != JOBQ_STR && key->kind != JOBQ_INT && key->kind != JOBQ_UINT)
-        return malformed(reader, at, "a map's key is neither a string nor an integer");
+        return malformed(reader, value_at, "a map's key is neither a string nor an integer");
     reader->keys.bases[JOBQ__KEY_INPUT] = reader->p;
     reader->keys.bases[JOBQ__KEY_DECODED] = reader->decoded_keys.p;
     rc = jobq__keys_add(&reader->keys, &frame->keys, key, base, offset);
     if (rc < 0)
         return jobq__reader_nomem(reader);
     if (rc > 0)
-        return malformed(reader, at,
+        return malformed(reader, value_at,
                          "a map has a duplicate key (1 and \"1\" count as the same key)");
     key->key = true;
     return 0;
@@ -237,160 +242,169 @@ static uint64_t big_endian(const char *p, size_t width)
     return value;
 }
 
-static void put_uint(jobq_token *t, uint64_t value)
+static void put_uint(jobq_token *token, uint64_t value)
 {
     if (value > INT64_MAX) {
-        t->kind = JOBQ_UINT;
-        t->as.unsigned_integer = value;
+        token->kind = JOBQ_UINT;
+        token->as.unsigned_integer = value;
     } else {
-        t->kind = JOBQ_INT;
-        t->as.integer = (int64_t)value;
+        token->kind = JOBQ_INT;
+        token->as.integer = (int64_t)value;
     }
 }
 
 /* Extends the sign of a number of 1 to 8 bytes. */
-static void put_int(jobq_token *t, uint64_t value, size_t width)
+static void put_int(jobq_token *token, uint64_t value, size_t width)
 {
     uint64_t sign = UINT64_C(0x80) << (8 * (width - 1) & 63);
 
-    t->kind = JOBQ_INT;
-    t->as.integer = (int64_t)((value ^ sign) - sign);
+    token->kind = JOBQ_INT;
+    token->as.integer = (int64_t)((value ^ sign) - sign);
 }
 
-static void put_float(jobq_token *t, uint64_t bits, size_t width)
+static void put_float(jobq_token *token, uint64_t bits, size_t width)
 {
     uint32_t low_bits = (uint32_t)bits;
     float single;
 
-    t->kind = JOBQ_DOUBLE;
+    token->kind = JOBQ_DOUBLE;
     if (width == 4) {
         memcpy(&single, &low_bits, 4);
-        t->as.number = (double)single;
+        token->as.number = (double)single;
     } else {
-        memcpy(&t->as.number, &bits, 8);
+        memcpy(&token->as.number, &bits, 8);
     }
 }
 
-static int parse_string(jobq_reader *reader, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
+static int parse_string(jobq_reader *reader, jobq_token *token, jobq_kind kind, uint64_t n,
+                        size_t value_at)
 {
     if (n > reader->n - reader->at)
-        return truncated(reader, at, "a string or binary value extends past the end of the input");
-    t->kind = kind;
-    t->as.text.p = reader->p + reader->at;
-    t->as.text.n = (size_t)n;
+        return truncated(reader, value_at,
+                         "a string or binary value extends past the end of the input");
+    token->kind = kind;
+    token->as.text.p = reader->p + reader->at;
+    token->as.text.n = (size_t)n;
     reader->at += (size_t)n;
+    return 0;
+}
+
+/* Parses MessagePack's timestamp extension, whose size `n` selects one of three layouts. */
+static int parse_timestamp(jobq_reader *reader, jobq_token *token, const char *data, uint64_t n,
+                           size_t value_at)
+{
+    if (n == 4) {
+        token->as.time.seconds = (int64_t)big_endian(data, 4);
+    } else if (n == 8) { /* 30 bits of nanoseconds and 34 bits of seconds */
+        const uint64_t packed = big_endian(data, 8);
+
+        token->as.time.nanoseconds = (uint32_t)(packed >> 34);
+        token->as.time.seconds = (int64_t)(packed & 0x3ffffffffu);
+    } else if (n == 12) {
+        token->as.time.nanoseconds = (uint32_t)big_endian(data, 4);
+        token->as.time.seconds = (int64_t)big_endian(data + 4, 8);
+    } else {
+        return malformed(reader, value_at, "a timestamp must have 4, 8 or 12 bytes");
+    }
+    if (token->as.time.nanoseconds > 999999999)
+        return malformed(reader, value_at, "a timestamp has more than 999999999 nanoseconds");
     return 0;
 }
 
 /* Parses an extension, which is a type byte and n bytes of data. It must be MessagePack's own
  * timestamp, or this library's timestamp with a time zone. */
-static int parse_ext(jobq_reader *reader, jobq_token *t, uint64_t n, size_t at)
+static int parse_ext(jobq_reader *reader, jobq_token *token, uint64_t n, size_t value_at)
 {
-    const char *p = reader->p + reader->at + 1;
-    uint64_t packed;
+    const char *type = reader->p + reader->at;
+    const char *data = type + 1;
 
     if (n >= reader->n - reader->at)
-        return truncated(reader, at, "an extension extends past the end of the input");
+        return truncated(reader, value_at, "an extension extends past the end of the input");
     reader->at += (size_t)n + 1;
-    *t = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
-    if (p[-1] == JOBQ__EXT_ZONED_TIME)
-        return jobq__rfc3339_parse(p, (size_t)n, &t->as.time)
+    *token = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
+    if (*type == JOBQ__EXT_ZONED_TIME)
+        return jobq__rfc3339_parse(data, (size_t)n, &token->as.time)
                    ? 0
-                   : malformed(reader, at, "a timestamp with a time zone is invalid");
-    if ((signed char)p[-1] != EXT_TIMESTAMP)
-        return malformed(reader, at, "unsupported extension type (only -1 and 1 are allowed)");
-
-    /* The three layouts of MessagePack's timestamp extension. */
-    if (n == 4) {
-        t->as.time.seconds = (int64_t)big_endian(p, 4);
-    } else if (n == 8) { /* 30 bits of nanoseconds and 34 bits of seconds */
-        packed = big_endian(p, 8);
-        t->as.time.nanoseconds = (uint32_t)(packed >> 34);
-        t->as.time.seconds = (int64_t)(packed & 0x3ffffffffu);
-    } else if (n == 12) {
-        t->as.time.nanoseconds = (uint32_t)big_endian(p, 4);
-        t->as.time.seconds = (int64_t)big_endian(p + 4, 8);
-    } else {
-        return malformed(reader, at, "a timestamp must have 4, 8 or 12 bytes");
-    }
-    if (t->as.time.nanoseconds > 999999999)
-        return malformed(reader, at, "a timestamp has more than 999999999 nanoseconds");
-    return 0;
+                   : malformed(reader, value_at, "a timestamp with a time zone is invalid");
+    if ((signed char)*type != EXT_TIMESTAMP)
+        return malformed(reader, value_at,
+                         "unsupported extension type (only -1 and 1 are allowed)");
+    return parse_timestamp(reader, token, data, n, value_at);
 }
 
-static int parse_container(jobq_reader *reader, jobq_token *t, jobq_kind kind, uint64_t count)
+static int parse_container(jobq_token *token, jobq_kind kind, uint64_t count)
 {
-    t->kind = kind;
-    t->as.count = (size_t)count;
-    reader->pending--;
+    token->kind = kind;
+    token->as.count = (size_t)count;
     return CONTAINER_START; /* accept_value opens its frame */
 }
 
 /* Parses a value whose format byte is in the table `formats`. */
-static int parse_typed(jobq_reader *reader, jobq_token *t, unsigned format_byte, size_t at)
+static int parse_typed(jobq_reader *reader, jobq_token *token, unsigned format_byte,
+                       size_t value_at)
 {
     unsigned op = formats[format_byte - 0xc0].op;
     size_t width = formats[format_byte - 0xc0].width;
     uint64_t number = 0;
 
     if (op == OP_FIXEXT)
-        return parse_ext(reader, t, width, at);
+        return parse_ext(reader, token, width, value_at);
     if (width > reader->n - reader->at)
-        return truncated(reader, at, "a number or length extends past the end of the input");
+        return truncated(reader, value_at, "a number or length extends past the end of the input");
     number = big_endian(reader->p + reader->at, width);
     reader->at += width;
     switch (op) {
     case OP_NIL:
-        t->kind = JOBQ_NIL;
+        token->kind = JOBQ_NIL;
         return 0;
     case OP_BOOL:
-        t->kind = JOBQ_BOOL;
-        t->as.boolean = format_byte == 0xc3;
+        token->kind = JOBQ_BOOL;
+        token->as.boolean = format_byte == 0xc3;
         return 0;
     case OP_FLOAT:
-        put_float(t, number, width);
+        put_float(token, number, width);
         return 0;
     case OP_UINT:
-        put_uint(t, number);
+        put_uint(token, number);
         return 0;
     case OP_INT:
-        put_int(t, number, width);
+        put_int(token, number, width);
         return 0;
     case OP_BYTES:
-        return parse_string(reader, t, JOBQ_BYTES, number, at);
+        return parse_string(reader, token, JOBQ_BYTES, number, value_at);
     case OP_STR:
-        return parse_string(reader, t, JOBQ_STR, number, at);
+        return parse_string(reader, token, JOBQ_STR, number, value_at);
     case OP_EXT:
-        return parse_ext(reader, t, number, at);
+        return parse_ext(reader, token, number, value_at);
     case OP_LIST:
-        return parse_container(reader, t, JOBQ_LIST, number);
+        return parse_container(token, JOBQ_LIST, number);
     case OP_MAP:
-        return parse_container(reader, t, JOBQ_MAP, number);
+        return parse_container(token, JOBQ_MAP, number);
     default:
-        return malformed(reader, at, "reserved type byte 0xc1");
+        return malformed(reader, value_at, "reserved type byte 0xc1");
     }
 }
 
-static inline int parse_value(jobq_reader *reader, jobq_token *t)
+static inline int parse_value(jobq_reader *reader, jobq_token *token)
 {
-    size_t at = reader->at;
+    size_t value_at = reader->at;
     unsigned format_byte;
 
-    if (at == reader->n)
-        return truncated(reader, at, "a value is missing");
+    if (value_at == reader->n)
+        return truncated(reader, value_at, "a value is missing");
     format_byte = (unsigned char)reader->p[reader->at++];
     /* The formats fixint, fixmap, fixarray and fixstr have their value or length in this byte. */
     if (format_byte <= 0x7f || format_byte >= 0xe0) {
-        put_int(t, format_byte, 1);
+        put_int(token, format_byte, 1);
         return 0;
     }
     if (format_byte <= 0x8f)
-        return parse_container(reader, t, JOBQ_MAP, format_byte & 0x0f);
+        return parse_container(token, JOBQ_MAP, format_byte & 0x0f);
     if (format_byte <= 0x9f)
-        return parse_container(reader, t, JOBQ_LIST, format_byte & 0x0f);
+        return parse_container(token, JOBQ_LIST, format_byte & 0x0f);
     if (format_byte <= 0xbf)
-        return parse_string(reader, t, JOBQ_STR, format_byte & 0x1f, at);
-    return parse_typed(reader, t, format_byte, at);
+        return parse_string(reader, token, JOBQ_STR, format_byte & 0x1f, value_at);
+    return parse_typed(reader, token, format_byte, value_at);
 }
 
 /* Reads one token and advances *input, without checking UTF-8 or the structure. Returns false if
@@ -401,7 +415,7 @@ bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
 
     reader.p = input->p;
     reader.n = input->n;
-    reader.at = reader.pending = 0;
+    reader.at = 0;
     /* Only a reader's first error is reported, so starting with one suppresses all reports. */
     reader.code = JOBQ_EPAYLOAD;
     if (parse_value(&reader, token) < 0)
@@ -412,49 +426,50 @@ bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
 
 /* Validates a parsed token and counts it towards the enclosing container. If the token starts a
  * container, this opens its frame. Returns 0 or an error code. */
-static int accept_value(jobq_reader *reader, jobq_token *t, bool container, size_t at)
+static int accept_value(jobq_reader *reader, jobq_token *token, bool container, size_t value_at)
 {
     jobq__frame *frame = reader->depth ? &reader->frames[reader->depth - 1] : NULL;
-    size_t offset = t->kind == JOBQ_STR ? (size_t)(t->as.text.p - reader->p) : 0;
+    size_t offset = token->kind == JOBQ_STR ? (size_t)(token->as.text.p - reader->p) : 0;
     int rc;
 
-    if (t->kind == JOBQ_STR && !jobq__utf8_valid(t->as.text.p, t->as.text.n))
-        return malformed(reader, at, "a string is not valid UTF-8");
+    if (token->kind == JOBQ_STR && !jobq__utf8_valid(token->as.text.p, token->as.text.n))
+        return malformed(reader, value_at, "a string is not valid UTF-8");
     if (frame && jobq__frame_wants_key(frame)) {
-        rc = jobq__reader_key(reader, t, JOBQ__KEY_INPUT, offset, at);
+        rc = jobq__reader_key(reader, token, JOBQ__KEY_INPUT, offset, value_at);
         if (rc < 0)
             return rc;
     }
     if (frame)
         frame->left--;
-    if (container)
-        return jobq__reader_enter(reader, t->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
-                                  t->as.count, at);
     reader->pending--;
+    if (container)
+        return jobq__reader_enter(reader,
+                                  token->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
+                                  token->as.count, value_at);
     return 0;
 }
 
 /* Returns 1 with the next token, 0 at the end of the payload, or an error code. */
 static int next_msgpack(jobq_reader *reader, jobq_token *token)
 {
-    jobq_token t = {0};
-    size_t at;
+    jobq_token parsed = {0};
+    size_t value_at;
     int rc;
 
     while (reader->depth && reader->frames[reader->depth - 1].left == 0)
         jobq__reader_leave(reader);
-    at = reader->at;
+    value_at = reader->at;
     if (reader->begun && reader->depth == 0)
-        return at == reader->n ? 0
-                               : jobq__reader_fail(reader, JOBQ_PROBLEM_TRAILING, at,
-                                                   "unexpected bytes after the value");
-    rc = parse_value(reader, &t);
+        return value_at == reader->n ? 0
+                                     : jobq__reader_fail(reader, JOBQ_PROBLEM_TRAILING, value_at,
+                                                         "unexpected bytes after the value");
+    rc = parse_value(reader, &parsed);
     if (rc >= 0)
-        rc = accept_value(reader, &t, rc == CONTAINER_START, at);
+        rc = accept_value(reader, &parsed, rc == CONTAINER_START, value_at);
     if (rc < 0)
         return rc;
     reader->begun = true;
-    *token = t;
+    *token = parsed;
     return 1;
 }
 

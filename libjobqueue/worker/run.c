@@ -5,7 +5,8 @@
  *
  * In a pool, jobq_worker_start returns in each forked child, which then runs the loop. In the
  * master (the parent), it returns only after the pool has exited. To settle a job is to report its
- * outcome.
+ * outcome. A "handler" is the function that runs a job, whereas an "exit handler" is one that
+ * exit() calls.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,43 +22,57 @@
 /* run_next is one call in the application's own loop. By default it therefore returns an error
  * after this many consecutive store failures, instead of waiting until the store is back. */
 enum { RUN_NEXT_MAX_FAILURES = 5 };
+enum { DEFAULT_DELAY = -1 }; /* for jobq_job_settle: the job's backoff decides */
 
 /* State for the exit handler, in case a job calls exit(). */
 static struct {
     jobq_worker *worker;
-    jobq_job *job;                /* NULL between jobs */
-    bool registered;              /* settle_on_exit is an exit handler of this process */
-    bool skip_inherited_handlers; /* set by run_exit_handlers for a normal exit of a child */
+    jobq_job *job;              /* NULL between jobs */
+    bool has_exit_handler;      /* on_process_exit is registered in this process */
+    bool is_orderly_child_exit; /* a forked child has left its loop and is calling exit() */
 } current;
 
-/* Records the outcome of a job whose handler called exit(). This runs before the exit handlers
- * inherited from the master (the parent process), and ends a child without running them. In a
- * process forked by the handler, settling fails and the exit continues normally. */
-static void settle_on_exit(int status)
+static void set_exit_error(jobq_job *job, int status)
 {
-    jobq_job *job = current.job;
     char text[64];
-    const bool known = status != JOBQ__EXIT_STATUS_UNKNOWN;
-    int n = known ? snprintf(text, sizeof(text), "the handler called exit(%d)", status)
-                  : snprintf(text, sizeof(text), "the handler called exit()");
+    const int n = status == JOBQ__EXIT_STATUS_UNKNOWN
+                      ? snprintf(text, sizeof(text), "the handler called exit()")
+                      : snprintf(text, sizeof(text), "the handler called exit(%d)", status);
 
-    if (current.skip_inherited_handlers)
-        jobq_worker_finish(current.worker); /* does not return */
-    if (!job || job->settled)
-        return;
-    current.job = NULL;
     jobq_job_set_error(job, "exit", strlen("exit"), text, (size_t)n, NULL, 0, NULL, 0);
-    jobq_worker_retire(current.worker, NULL, 0);
-    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED),
-                        /* delay_ms */ -1) < 0)
+}
+
+/* Records the outcome of a job whose handler called exit(), and shuts this process down. If the
+ * handler has forked, and the exit is that of the new process, settling fails and the exit
+ * continues normally. */
+static void settle_exited_job(jobq_job *job, int status)
+{
+    set_exit_error(job, status);
+    jobq_worker_retire(current.worker, NULL, 0); /* asks the master to replace this child */
+    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), DEFAULT_DELAY) < 0)
         return;
     jobq_worker_finish(current.worker);
     /* Only a worker without children gets here, because jobq_worker_finish does not return in a
      * child. Replace the handler's exit status if it is 0 or unknown, because a service manager
      * would take 0 for an orderly stop. */
-    if (status == 0 || !known) {
+    if (status == 0 || status == JOBQ__EXIT_STATUS_UNKNOWN) {
         fflush(NULL);
         _exit(JOBQ_EXIT_INTERRUPTED);
+    }
+}
+
+/* The worker's exit handler. exit() calls the newest exit handlers first, so in a child the order
+ * is: those that jobs have registered, this one, and those inherited from the master. The inherited
+ * ones would clean up the master's resources, so this one ends the child before they run. */
+static void on_process_exit(int status)
+{
+    jobq_job *job = current.job;
+
+    if (current.is_orderly_child_exit)
+        jobq_worker_finish(current.worker); /* does not return */
+    if (job && !job->settled) {
+        current.job = NULL;
+        settle_exited_job(job, status);
     }
 }
 
@@ -65,9 +80,9 @@ static void register_exit_handler(jobq_worker *worker)
 {
     current.worker = worker;
     current.job = NULL;
-    /* A child always registers it, so that it runs before every inherited exit handler. */
-    if (!current.registered || worker->role == JOBQ_ROLE_CHILD)
-        current.registered = jobq__os_on_exit(settle_on_exit);
+    /* A child registers again, because an inherited registration may not be the newest. */
+    if (!current.has_exit_handler || worker->role == JOBQ_ROLE_CHILD)
+        current.has_exit_handler = jobq__os_on_exit(on_process_exit);
 }
 
 /* Sets the job's error from `rc`, with the library's last message if that has the same code. */
@@ -107,6 +122,12 @@ static bool has_error_class(void *job, const char *name)
     return jobq__slice_equal(((const jobq_job *)job)->job_error.class_name, jobq__slice_text(name));
 }
 
+/* Whether this process is a child of the pool, and not a process that a handler has forked. */
+static bool is_pool_child(const jobq_worker *worker)
+{
+    return worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker);
+}
+
 static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
 {
     jobq_outcome outcome;
@@ -116,51 +137,62 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
     /* If the handler was interrupted, its outcome may become TIMED_OUT or STOPPED here. */
     outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, user_data)));
     current.job = NULL;
-    if (!jobq__worker_is_forked(current.worker) && current.worker->role == JOBQ_ROLE_CHILD) {
+    if (is_pool_child(current.worker)) {
+        /* An alarm or a signal setting that this job has left behind must not affect the next
+         * one. */
         jobq__signals_reset_timers_and_mask();
         jobq__signals_reset_handlers(/* all */ false);
     }
     flush_output();
     if (job->settled)
         return;
+    /* The options dont_retry and retry_on can rule out a retry for the error's class. */
     if (outcome == JOBQ_OUTCOME_FAILED &&
         !jobq_worker_may_retry(current.worker, job, has_error_class, job, /* requested */ false))
         outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
-    /* A released job is available again at once. Otherwise, -1 leaves the delay to the backoff. */
-    jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
+    /* A released job is available again at once. */
+    jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : DEFAULT_DELAY);
 }
 
-/* Runs the exit handlers that a child's jobs registered. exit() calls the newest first, so
- * settle_on_exit ends a forked child before the handlers inherited from the master are reached.
- * After an interrupted job no exit handlers run, because they could commit its SQLite transaction.
- */
-static void run_exit_handlers(jobq_worker *worker)
+/* Ends a child with exit(), so that the exit handlers that its jobs have registered run. It returns
+ * instead if a job may have left a transaction open, for example at a timeout, because an exit
+ * handler could commit that partial work. */
+static void exit_child_if_safe(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker) || !current.registered)
+    const bool may_be_in_transaction = jobq_worker_begin_exit(worker);
+
+    if (may_be_in_transaction)
         return;
-    if (jobq_worker_begin_exit(worker))
-        return; /* a transaction may be open */
-    /* Without preload, the child was started by exec and has inherited no exit handlers. */
-    current.skip_inherited_handlers = worker->run_conf->s.preload;
+    /* With preload, the child was forked, and on_process_exit must end it. Otherwise it was started
+     * by exec and has inherited no exit handlers, so exit() can run to its end. */
+    current.is_orderly_child_exit = worker->run_conf->s.preload;
     exit(0);
 }
 
 int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count,
                     jobq_handler handler, void *user_data)
 {
-    int code = 0, rc = jobq_worker_start(worker, queues, count, NULL, &code);
+    int exit_code = 0, next;
+    const int role = jobq_worker_start(worker, queues, count, NULL, &exit_code);
     jobq_event *event;
     jobq_job *job;
 
-    if (rc < 0 || rc == JOBQ_ROLE_MASTER)
-        return rc < 0 ? rc : code;
+    if (role < 0)
+        return role;
+    if (role == JOBQ_ROLE_MASTER)
+        return exit_code;
+
     register_exit_handler(worker);
-    while ((rc = jobq_worker_next(worker, &job, &event)) > 0)
-        if (rc == JOBQ_STEP_JOB)
+    do {
+        next = jobq_worker_next(worker, &job, &event);
+        if (next == JOBQ_STEP_JOB)
             run_job(job, handler, user_data);
-    run_exit_handlers(worker);
-    code = jobq_worker_finish(worker);
-    return rc < 0 && code == 0 ? 1 : code;
+    } while (next > 0);
+
+    if (is_pool_child(worker) && current.has_exit_handler)
+        exit_child_if_safe(worker);
+    exit_code = jobq_worker_finish(worker);
+    return next < 0 && exit_code == 0 ? EXIT_FAILURE : exit_code;
 }
 
 int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count)

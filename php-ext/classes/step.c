@@ -12,6 +12,8 @@
  *
  * end_run() leaves the handler by unwinding PHP's stack with an exception that cannot be caught.
  * The unwinding stops at a "boundary": the place where the worker or an adapter called the handler.
+ * An adapter is the PHP package for a framework, such as Laravel. Adapters use the methods of
+ * JobInternals and StepInternals.
  *
  * A step can save its progress with checkpoint(), and its next try gets that value as its cursor.
  * Sleeps, waits for a signal (a message from Queue::signal()) and calls of child jobs are steps
@@ -56,8 +58,8 @@ static jobq_step_value value_of(const zend_string *encoded)
                              JOBQ_FORMAT_MSGPACK};
 }
 
-/* Returns whether maps are decoded as stdClass instead of arrays. The handler's option `maps`
- * decides that, unless the declared type does. `job` may be NULL. */
+/* Returns whether maps are decoded as stdClass instead of arrays. That requires the handler's
+ * option `maps` to ask for objects, and `type` to accept them. `job` may be NULL. */
 static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *type)
 {
     const bool accepts_object =
@@ -69,11 +71,9 @@ static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *ty
     return attempt && jobq_worker_maps_as_objects(attempt->worker->worker, attempt->job);
 }
 
-/* Decodes a stored value, or sets `out` to null if there is none. `job` only supplies the option
- * `maps`. If it is NULL, maps become arrays. */
-static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *out)
+/* Decodes a stored value, or sets `out` to null if there is none. */
+static zend_result decode(jobq_step_value value, bool as_objects, zval *out)
 {
-    const bool as_objects = maps_as_objects(job, &no_type);
     ZVAL_NULL(out);
     return php_jobq_check(
         value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
@@ -87,7 +87,7 @@ static zend_result decode_result(const php_jobq_job *job, const char *name,
     zval plain;
     const php_jobq_path top = {.key = zend_strpprintf(0, "step \"%s\": stored result", name)};
     ZVAL_NULL(out);
-    if (decode(maps_as_objects(job, type) ? job : NULL, value, &plain) == SUCCESS) {
+    if (decode(value, maps_as_objects(job, type), &plain) == SUCCESS) {
         php_jobq_build(type, &plain, &top, out);
         zval_ptr_dtor(&plain);
     }
@@ -152,21 +152,29 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
     php_jobq_job_leave_boundary(job);
 }
 
+/* Throws JobTimeout or JobStop if the worker has interrupted this run. */
+static void throw_if_interrupted(const php_jobq_job *job)
+{
+    php_jobq_attempt *attempt = attempt_of(job);
+    if (!attempt) {
+        return;
+    }
+    php_jobq_throw_if_interrupted(attempt); /* throws only for a new interruption */
+    if (!EG(exception)) {
+        /* The handler may have caught an earlier one and gone on to this step. Throw it again. */
+        php_jobq_throw_interrupt(attempt->interrupt, attempt->job);
+    }
+}
+
 /* Handles the result of a library call for a step. Returns SUCCESS if the handler may continue, and
  * refreshes the Job's counters, which a stored step resets. Throws if `rc` is an error, and ends
  * the run if the step is SUSPENDED or SKIPPED. */
 static zend_result continue_or_end_run(php_jobq_job *job, const char *name, int rc,
                                        const jobq_step *step)
 {
-    /* The library also returns JOBQ_ELEASE after a timeout or stop request, for which the handler
-     * must get JobTimeout or JobStop. The first call throws a new interruption, and the second
-     * repeats one that the handler has caught. */
-    php_jobq_attempt *attempt = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
-    if (attempt) {
-        php_jobq_throw_if_interrupted(attempt);
-    }
-    if (attempt && !EG(exception)) {
-        php_jobq_throw_interrupt(attempt->interrupt, attempt->job);
+    /* JOBQ_ELEASE stands not only for a lost lease, but also for a timeout or a stop request. */
+    if (rc == JOBQ_ELEASE) {
+        throw_if_interrupted(job);
     }
     if (php_jobq_check(rc) == FAILURE) {
         return FAILURE;
@@ -181,7 +189,7 @@ static zend_result continue_or_end_run(php_jobq_job *job, const char *name, int 
 static void throw_step_failed(const char *name, const jobq_step *step)
 {
     zval code, exception;
-    if (decode(NULL, step->value, &code) == SUCCESS) {
+    if (decode(step->value, /* as_objects */ false, &code) == SUCCESS) {
         object_init_ex(&exception, php_jobq_ce_step_failed);
         php_jobq_step_failed_init(Z_OBJ(exception), name, step, &code);
         zend_throw_exception_object(&exception);
@@ -191,19 +199,42 @@ static void throw_step_failed(const char *name, const jobq_step *step)
 
 /* ---- preconditions --------------------------------------------------------------------------- */
 
-/* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. It calls the
- * adapter's `step_guard`, which throws if the framework has a transaction open. */
-static zend_result ensure_can_store(php_jobq_job *job, const char *name)
+/* Calls the adapter's callback from guardSteps(), which throws if the framework has a database
+ * transaction open. */
+static void call_step_guard(php_jobq_job *job, const char *name)
 {
     zval argument;
-    if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
-        return end_run(job, name);
-    }
     if (!Z_ISUNDEF(job->step_guard)) {
         ZVAL_STRING(&argument, name);
         php_jobq_call(&job->step_guard, 1, &argument, NULL);
         zval_ptr_dtor(&argument);
     }
+}
+
+/* Throws if a database connection that the worker knows has a transaction open. */
+static zend_result ensure_no_transaction(const php_jobq_job *job, const char *name)
+{
+    const php_jobq_attempt *attempt = attempt_of(job);
+    const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
+    if (!connection) {
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+
+    php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
+                         "rollback would not undo the stored step; begin and commit the "
+                         "transaction inside the step, between its checkpoints",
+                         name, connection);
+    return FAILURE;
+}
+
+/* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. */
+static zend_result ensure_can_store(php_jobq_job *job, const char *name)
+{
+    /* The run has already ended, and this step is in a finally block, for example. */
+    if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
+        return end_run(job, name);
+    }
+    call_step_guard(job, name);
     if (EG(exception)) {
         return FAILURE;
     }
@@ -220,18 +251,7 @@ static zend_result ensure_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
                                     name, jobq_outcome_name(job->outcome));
     }
-
-    const php_jobq_attempt *attempt = attempt_of(job);
-    const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
-    if (!connection) {
-        return EG(exception) ? FAILURE : SUCCESS;
-    }
-
-    php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
-                         "rollback would not undo the stored step; begin and commit the "
-                         "transaction inside the step, between its checkpoints",
-                         name, connection);
-    return FAILURE;
+    return ensure_no_transaction(job, name);
 }
 
 /* Returns the job if the step may begin. Otherwise throws and returns NULL. */
@@ -362,8 +382,8 @@ static bool is_failure_of_step(const php_jobq_job *job)
 }
 
 /* Stores the pending exception of a step's function and ends the run. The next run either tries
- * the step again or throws StepFailed. */
-static void handle_failure(step_object *self)
+ * the step again or throws StepFailed. An exception that concerns the whole run is left pending. */
+static void store_failure_and_end_run(step_object *self)
 {
     zval thrown;
     php_jobq_job *job = self->job;
@@ -442,25 +462,34 @@ static void leave_function(step_object *self, zval *result)
     job->running_step = NULL;
 }
 
-/* Calls a step's function or undo, with the Step `object` if it asks for that. If it throws, or if
- * an exception is pending already, this stores the failure and returns FAILURE. */
-static zend_result call_function(zval *object, step_function *function, zval *result)
+/* Sets Step::$cursor and, if the function takes the Step, Step::$key, the idempotency key for
+ * external services. May throw. */
+static void set_key_and_cursor(step_object *self, const step_function *function)
 {
-    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
     char key[JOBQ_STEP_KEY_SIZE];
-    ZVAL_UNDEF(result);
     if (has_step_parameter(function) &&
         php_jobq_check(jobq_job_step_key(self->job->job, &self->step, key)) == SUCCESS) {
         ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_KEY), key);
     }
     if (!EG(exception)) {
-        decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR));
+        decode(self->step.value, maps_as_objects(self->job, &no_type),
+               OBJ_PROP_NUM(&self->std, P_CURSOR));
     }
+}
+
+/* Calls a step's function or undo, and passes the Step `object` if the function has a required
+ * parameter. An exception from the function, or from preparing the Step, is stored as a failed try,
+ * and the result is then FAILURE. */
+static zend_result call_or_store_failure(zval *object, step_function *function, zval *result)
+{
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
+    ZVAL_UNDEF(result);
+    set_key_and_cursor(self, function);
 
     const uint32_t argument_count = has_step_parameter(function) ? 1 : 0;
     if (EG(exception) ||
         php_jobq_call(&function->fci.function_name, argument_count, object, result) == FAILURE) {
-        handle_failure(self);
+        store_failure_and_end_run(self);
         return FAILURE;
     }
     return SUCCESS;
@@ -474,7 +503,7 @@ static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
     zval object, result;
     step_object *self = enter_function(job, name, step, options, &object);
     /* A store error after the function has succeeded is not a failure of the step. */
-    if (call_function(&object, function, &result) == SUCCESS) {
+    if (call_or_store_failure(&object, function, &result) == SUCCESS) {
         const zend_result stored =
             store_value(self, type, &result, jobq_job_step_done, return_value);
         if (stored == FAILURE && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
@@ -496,7 +525,7 @@ static void run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
     if (!EG(exception)) {
         ZVAL_COPY(OBJ_PROP_NUM(&self->std, P_RESULT), step_result);
     }
-    if (call_function(&object, undo, &ignored) == SUCCESS &&
+    if (call_or_store_failure(&object, undo, &ignored) == SUCCESS &&
         ensure_can_store(job, name) == SUCCESS) {
         continue_or_end_run(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)),
                             &self->step);
@@ -570,9 +599,9 @@ ZEND_METHOD(JobQueue_Job, step)
         decode_result(job, name, &type, step.value, return_value);
     }
 
-    /* A DONE step has an `error_class` if its result could not be stored. That is an error only if
-     * the caller uses the result (USED_RET), because an arrow function often returns one by
-     * accident. */
+    /* In `$job->step('send', fn() => $mailer->send($mail))`, the function may return an object that
+     * cannot be stored, and that nobody needs. Such a step is DONE, but has an `error_class`. It
+     * throws only if the PHP caller uses the return value (USED_RET). */
     if (step.error_class && !EG(exception) && USED_RET()) {
         php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
                              step.error_message);
@@ -636,7 +665,7 @@ ZEND_METHOD(JobQueue_Internal_StepInternals, decode)
 {
     zend_string *bytes;
     if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &bytes) == SUCCESS) {
-        decode(NULL, value_of(bytes), return_value);
+        decode(value_of(bytes), /* as_objects */ false, return_value);
     }
 }
 
@@ -719,7 +748,9 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
 void php_jobq_give_up(jobq_job *job, jobq_outcome outcome)
 {
     jobq_job_give_up(job);
-    jobq_job_suspend_to_undo(job, outcome); /* if this fails, the call above ensures the undos */
+    /* An error can be ignored: because the job has given up, the worker also checks for undos when
+     * it stores the outcome. */
+    jobq_job_suspend_to_undo(job, outcome);
 }
 
 /* After the handler, throws JobUndone if the job's last undo has run, or UndoFailed if its undos
@@ -773,7 +804,7 @@ ZEND_METHOD(JobQueue_Job, sleep)
     double seconds;
     int64_t ms;
     jobq_step step;
-    php_jobq_accept_interval(execute_data, 2);
+    php_jobq_accept_interval(execute_data, /* argument */ 2);
     ZEND_PARSE_PARAMETERS_START(2, 2)
         Z_PARAM_PATH(name, n)
         Z_PARAM_DOUBLE(seconds)
@@ -807,14 +838,15 @@ static const char *wait_for(zval *self, const char *const *names, size_t count, 
                              count > 1 ? " and its alternatives" : "");
         return NULL;
     }
-    return decode(job, step.value, value) == SUCCESS ? names[index] : NULL;
+    return decode(step.value, maps_as_objects(job, &no_type), value) == SUCCESS ? names[index]
+                                                                                : NULL;
 }
 
 ZEND_METHOD(JobQueue_Job, waitFor)
 {
     zend_string *name;
     zval *timeout = NULL;
-    php_jobq_accept_interval(execute_data, 2);
+    php_jobq_accept_interval(execute_data, /* argument */ 2);
     ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OPTIONAL
@@ -828,7 +860,7 @@ ZEND_METHOD(JobQueue_Job, waitForAny)
     HashTable *list;
     zval *timeout = NULL, value;
     php_jobq_names names;
-    php_jobq_accept_interval(execute_data, 2);
+    php_jobq_accept_interval(execute_data, /* argument */ 2);
     ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_ARRAY_HT(list)
         Z_PARAM_OPTIONAL
@@ -870,11 +902,11 @@ static zend_class_entry *job_class_of(zval *item)
 }
 
 /* Adds the result of each child job to `results` under its key in `items`, and throws ChildFailed
- * if any has failed. `child` points to an array in the order of `items`. With `for_undo`, failed
- * children are just left out, and a missing result is null whatever its declared type. */
+ * if any has failed. `children` has the outcomes in the order of `items`. */
 static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
-                             const jobq_step *child, bool for_undo, zval *results)
+                             const jobq_step *children, zval *results)
 {
+    const jobq_step *child = children;
     const jobq_step *first_failed = NULL;
     zend_string *key;
     zend_ulong index;
@@ -883,9 +915,8 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
     ZEND_HASH_FOREACH_KEY_VAL (items, index, key, zval * item) {
         const php_jobq_declared type = php_jobq_result_type(job_class_of(item));
         if (child->state == JOBQ_STEP_DONE) {
-            decode_result(job, name, for_undo && !child->value.body ? &no_type : &type,
-                          child->value, php_jobq_add_null(results, key, index));
-        } else if (!for_undo) {
+            decode_result(job, name, &type, child->value, php_jobq_add_null(results, key, index));
+        } else {
             first_failed = first_failed ? first_failed : child;
             ZVAL_STRING(php_jobq_add_null(&errors, key, index), child->error_message);
         }
@@ -899,6 +930,28 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
         throw_child_failed(name, first_failed, results, &errors);
     }
     zval_ptr_dtor(&errors);
+}
+
+/* Like collect_outcomes(), for the undo of a call, which must run even if children have failed.
+ * Failed children are left out, and a missing result is null whatever its declared type. */
+static void collect_results_for_undo(const php_jobq_job *job, const char *name, HashTable *items,
+                                     const jobq_step *children, zval *results)
+{
+    const jobq_step *child = children;
+    zend_string *key;
+    zend_ulong index;
+    ZEND_HASH_FOREACH_KEY_VAL (items, index, key, zval * item) {
+        const php_jobq_declared type = php_jobq_result_type(job_class_of(item));
+        if (child->state == JOBQ_STEP_DONE) {
+            decode_result(job, name, child->value.body ? &type : &no_type, child->value,
+                          php_jobq_add_null(results, key, index));
+        }
+        if (EG(exception)) {
+            break;
+        }
+        child++;
+    }
+    ZEND_HASH_FOREACH_END();
 }
 
 /* Orders array elements by key, with integer keys (`h`) before string keys. */
@@ -939,7 +992,7 @@ static zend_string *join_keys(HashTable *items)
 typedef struct {
     step_function function; /* not initialized if the call has no undo */
     zval *options[JOBQ_ARRAY_LENGTH(option_names)];
-    bool is_of_one_child; /* it gets that child's result instead of an array */
+    bool is_of_one_child; /* from call(): the undo gets one result instead of an array */
 } children_undo;
 
 /* Implements call() and callAll(). The first run pushes the child jobs and ends. A later run fills
@@ -974,11 +1027,13 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
     const int rc = jobq_job_call(job->job, name, &call, &step, children);
     zend_string_release(keys);
     if (continue_or_end_run(job, name, rc, &step) == SUCCESS) {
-        collect_outcomes(job, name, items, children, step.state == JOBQ_STEP_UNDO, results);
         if (step.state == JOBQ_STEP_UNDO) {
+            collect_results_for_undo(job, name, items, children, results);
             run_undo(job, name, &step, &undo->function, options,
                      undo->is_of_one_child ? zend_hash_index_find(Z_ARRVAL_P(results), 0)
                                            : results);
+        } else {
+            collect_outcomes(job, name, items, children, results);
         }
     }
     jobq_conf_free(options);
@@ -993,7 +1048,7 @@ ZEND_METHOD(JobQueue_Job, call)
     zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
     HashTable *options = php_jobq_named_arguments(execute_data);
     children_undo undo = {.is_of_one_child = true};
-    php_jobq_accept_interval(execute_data, 4);
+    php_jobq_accept_interval(execute_data, /* argument */ 4);
     ZEND_PARSE_PARAMETERS_START(2, 5)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ZVAL(child)
@@ -1039,7 +1094,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     size_t n;
     zval *jobs, *within = NULL, items, results;
     children_undo undo = {0};
-    php_jobq_accept_interval(execute_data, 3);
+    php_jobq_accept_interval(execute_data, /* argument */ 3);
     ZEND_PARSE_PARAMETERS_START(2, 6)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)
@@ -1083,7 +1138,8 @@ ZEND_METHOD(JobQueue_Queue, signal)
         Z_PARAM_PATH_OR_NULL(key, key_n)
     ZEND_PARSE_PARAMETERS_END();
 
-    /* In an application's tests, a helper imitates the transaction of using($pdo). */
+    /* $queue->using($pdo)->signal() belongs to the transaction of $pdo. In an application's tests,
+     * the queue is not in that database, so a helper imitates the transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -50,6 +50,7 @@ int jobq_queue_pause_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
         return JOBQ_EINVAL;
     if (selects_all(jobs))
         return jobq__pause_store(queue, jobq__slice(name, name ? n : 0), ttl_ms, attribution);
+    /* A pause of only some jobs is added to the queue's limits instead. */
     return jobq__pause_add(queue, name, n, jobs, ttl_ms, attribution);
 }
 
@@ -64,23 +65,32 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
     return jobq_queue_pause_jobs(queue, name, n, (jobq_selector){0}, ttl_ms);
 }
 
-/* Returns JOBQ_EINCOMPLETE if another pause is still in effect after a resume, and otherwise 0.
- * After resuming the queue `name`, that can be the global pause. After ending the global pause
- * (`name` is a NULL slice), it can be the pauses of single queues. */
-static int fail_if_still_paused(const jobq_pause *remaining, jobq_slice name)
+static bool is_global(const jobq_pause *pause)
+{
+    return pause->queue.p == NULL;
+}
+
+/* After the queue `name` was resumed, returns JOBQ_EINCOMPLETE if the global pause remains. */
+static int fail_if_globally_paused(const jobq_pause *remaining, jobq_slice name)
+{
+    for (const jobq_pause *pause = remaining; pause; pause = pause->next)
+        if (is_global(pause))
+            return jobq__error_set(JOBQ_EINCOMPLETE,
+                                   "queue \"%.*s\" is still paused by the global pause; run "
+                                   "\"jobqueue resume --all\"",
+                                   (int)name.n, (const char *)name.p);
+    return 0;
+}
+
+/* After the global pause has ended, returns JOBQ_EINCOMPLETE if any queue has its own pause. The
+ * list also has the pauses of single workers and hosts, which do not count. */
+static int fail_if_any_queue_paused(const jobq_pause *remaining)
 {
     jobq_slice first = {0};
     size_t count = 0;
 
     for (const jobq_pause *pause = remaining; pause; pause = pause->next) {
-        const bool is_global = !pause->queue.p;
-
-        if (name.p && is_global)
-            return jobq__error_set(JOBQ_EINCOMPLETE,
-                                   "queue \"%.*s\" is still paused by the global pause; run "
-                                   "\"jobqueue resume --all\"",
-                                   (int)name.n, (const char *)name.p);
-        if (name.p || is_global || jobq__pause_is_for_workers(pause))
+        if (is_global(pause) || jobq__pause_is_for_workers(pause))
             continue;
         if (count == 0)
             first = pause->queue;
@@ -109,7 +119,10 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
         return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
                                             "run twice; run \"jobqueue copy\" again");
     rc = rc ? rc : send_control(queue, &control);
-    return rc ? rc : fail_if_still_paused(control.pauses, control.queue);
+    if (rc)
+        return rc;
+    return name ? fail_if_globally_paused(control.pauses, control.queue)
+                : fail_if_any_queue_paused(control.pauses);
 }
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
@@ -188,8 +201,8 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
                             worker_name ? jobq__slice(worker_name, worker_n) : any);
 }
 
-/* Returns the store's current position in the sequence of restart requests, or {-1, -1} after an
- * error. A worker obeys only the requests that come after its mark. */
+/* Returns a snapshot of the store's two counters that restart requests increment, or {-1, -1} after
+ * an error. A worker takes this mark when it starts, and ignores the requests made before it. */
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ};
@@ -208,6 +221,21 @@ static int fail_not_found(const char *id, size_t n)
                                    (int)(n < 128 ? n : 128), id);
 }
 
+/* Passes a job's cancellation on to related jobs: the child jobs that its handler was waiting for
+ * are cancelled, and the chain, batch or graph to which it belongs learns of its end. Both changes
+ * are stored as events, which a worker normally processes. They are processed here, because the
+ * queue may have no worker. */
+static void propagate_cancellation(jobq__store *store, const jobq__cancelled_job *job,
+                                   jobq_slice id, bool hard)
+{
+    const bool had_children = jobq__calls_withdraw(store, job, id, hard);
+    const bool belongs_to_flow = job->is_journaled;
+
+    if (had_children || belongs_to_flow)
+        jobq__coordinator_catch_up(store, jobq__slice_text(job->queue), JOBQ__CATCH_UP_MS);
+}
+
+/* With `hard`, a running handler is interrupted instead of only being asked to stop. */
 int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 {
     const jobq_slice all_queues = jobq__slice(NULL, 0);
@@ -220,24 +248,14 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
 
-    /* A job that was pushed in an application's database transaction may not be enqueued yet. */
+    /* A push in an application's database transaction may have been deferred: it is committed, but
+     * the job is not in its queue yet. Complete such pushes first, so that the job can be found. */
     rc = jobq__deferred_apply(queue->store, all_queues);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
     rc = jobq__cancel_job(queue->store, all_queues, jobq__slice(id, n), hard,
                           queue->conf->s.keep_dead_ms, &job);
-
-    if (rc >= 0) {
-        /* This requests the cancellation of the job's child jobs. */
-        const bool has_children =
-            jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard);
-
-        /* That request is an event that a worker has to process, and so is the cancellation of a
-         * job in a flow (`is_journaled`). Process them here, because the queue may have no
-         * worker. */
-        if (has_children || job.is_journaled)
-            jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue),
-                                       JOBQ__CATCH_UP_MS);
-    }
+    if (rc >= 0)
+        propagate_cancellation(queue->store, &job, jobq__slice(id, n), hard);
     return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
 }

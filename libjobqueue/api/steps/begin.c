@@ -12,7 +12,10 @@
  * 2. Steps return their stored outcomes without running. Those that have none are skipped.
  * 3. At the newest step that has yet to be undone, the caller is told to run its undo.
  *
- * job->suspended means that the current run is over, so no further step may begin.
+ * For example, a job gives up after the steps "reserve" and "charge". Its first undo run replays
+ * "reserve" and undoes "charge". The second one undoes "reserve", and the job then ends as dead.
+ *
+ * job->suspended means that the current run is over, and that the job returns to its queue.
  */
 #include "api/steps/begin.h"
 
@@ -35,31 +38,49 @@ static bool has_children_to_stop(const jobq__undos *undos, const jobq__step_reco
            step->position > undos->commit_position;
 }
 
+/* Returns how long to wait before checking the children again. The interval grows with the time
+ * since the undo was requested, so that a slow child causes few runs of this job. */
+static int64_t child_wait_ms(const jobq_job *job)
+{
+    const int64_t interval_ms = (jobq__steps_now(job) - job->undo_run->undos.request.at_ms) / 4;
+
+    return MIN_CHILD_WAIT_MS + (interval_ms < MAX_CHILD_WAIT_MS ? interval_ms : MAX_CHILD_WAIT_MS);
+}
+
+/* Ends the job as undo_failed, because one of its children could not be undone. */
+static void fail_because_of_child(jobq_job *job, const char *child_id)
+{
+    char cause[JOBQ__UNDO_MESSAGE_SIZE];
+
+    jobq__format(cause, sizeof(cause),
+                 "an undo of the child job %s has failed; retry this job to continue both",
+                 child_id);
+    jobq__undo_refuse(job, cause);
+}
+
 /* Cancels the child jobs, because one that is still running could have its effect after the undos.
- * While any is active, the job is suspended, and checks again after about a quarter of the time
- * that it has waited so far. If a child cannot be undone, this job fails too. */
+ * While a child is active, jobq__call_stop suspends this job, whose next run gets here again. */
 static int stop_child_jobs(jobq_job *job)
 {
     const jobq__undos *undos = &job->undo_run->undos;
-    const int64_t interval_ms = (jobq__steps_now(job) - undos->request.at_ms) / 4;
-    const int64_t wait_ms =
-        MIN_CHILD_WAIT_MS + (interval_ms < MAX_CHILD_WAIT_MS ? interval_ms : MAX_CHILD_WAIT_MS);
-    const char *failed_id = NULL;
-    char cause[JOBQ__UNDO_MESSAGE_SIZE];
-    jobq__stored_step step;
-    int rc = 0;
+    const int64_t wait_ms = child_wait_ms(job);
 
-    for (size_t i = 0; i < undos->item_count && rc == 0 && !job->suspended && !failed_id; i++)
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step) &&
-            has_children_to_stop(undos, &step.record))
-            rc = jobq__call_stop(job, &step, wait_ms, &failed_id);
-    if (failed_id) {
-        jobq__format(cause, sizeof(cause),
-                     "an undo of the child job %s has failed; retry this job to continue both",
-                     failed_id);
-        jobq__undo_refuse(job, cause);
+    /* `items` is everything that is stored with the job, not only its steps. */
+    for (size_t i = 0; i < undos->item_count && !job->suspended; i++) {
+        jobq__stored_step step;
+        const bool is_step = jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step);
+        const char *failed_child_id = NULL;
+        int rc;
+
+        if (!is_step || !has_children_to_stop(undos, &step.record))
+            continue;
+        rc = jobq__call_stop(job, &step, wait_ms, &failed_child_id);
+        if (failed_child_id)
+            fail_because_of_child(job, failed_child_id);
+        if (rc != 0 || failed_child_id)
+            return rc;
     }
-    return rc;
+    return 0;
 }
 
 /* Runs before the first step of an undo run. It may suspend or end the job. */
@@ -68,7 +89,8 @@ static int prepare_undo_run(jobq_job *job)
     struct jobq__undo_run *run = job->undo_run;
     int rc = 0;
 
-    if (run->undos.pending == 0) /* all undos have run, but the job's end was not stored */
+    /* No undo is left if a worker crashed after the last one, before it could end the job. */
+    if (run->undos.pending == 0)
         jobq__undo_finish(job);
     else if (!run->undos.has_begun)
         rc = stop_child_jobs(job);
@@ -76,8 +98,8 @@ static int prepare_undo_run(jobq_job *job)
     return rc;
 }
 
-/* Sets *step_out to the step's stored outcome, to UNDO or to SKIPPED. It stays SUSPENDED if the run
- * must end. Returns 0 or an error code. */
+/* Sets *step_out to the step's stored outcome, to UNDO or to SKIPPED. If the run must end instead,
+ * *step_out keeps the state SUSPENDED that the caller has set. Returns 0 or an error code. */
 static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                              jobq__begun_step **begun_out, jobq_step *step_out)
 {
@@ -96,16 +118,21 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
     is_next_to_undo =
         step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
     if (is_next_to_undo && !has_undo) {
+        /* A deployment has removed the undo, so the job ends as undo_failed. */
         jobq__undo_refuse(
             job, "the handler no longer gives it an undo; restore that, and retry the job");
-    } else if (is_next_to_undo || jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
+    } else if (is_next_to_undo) {
         *begun_out = step;
         jobq__step_show(step, step_out);
-        if (is_next_to_undo)
-            step_out->state = JOBQ_STEP_UNDO;
+        step_out->state = JOBQ_STEP_UNDO;
+    } else if (jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
+        *begun_out = step;
+        jobq__step_show(step, step_out); /* copies the stored outcome */
     } else {
         step_out->state = JOBQ_STEP_SKIPPED;
-        run->skipped_step = run->skipped_step ? run->skipped_step : step->name;
+        /* If the run never reaches its undo, the job's error names the first skipped step. */
+        if (!run->skipped_step)
+            run->skipped_step = step->name;
     }
     return 0;
 }
@@ -114,9 +141,9 @@ static int check_job(const jobq_job *job)
 {
     if (!job)
         return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
-    if (!job->ops)
+    if (!job->ops) /* a read-only copy for event listeners */
         return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
-    if (jobq__queue_is_internal(job->queue))
+    if (jobq__queue_is_internal(job->queue)) /* it runs another job's `failed` callback */
         return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
     return jobq__job_check_open(job, JOBQ_ELEASE);
 }
@@ -140,17 +167,17 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
 
     /* This is the answer unless a step begins below. SIZE_MAX is the handle of no step. */
     *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
-    if (job->suspended || job->must_fail)
+    if (job->suspended || job->must_fail) /* an earlier step has ended this run */
         return 0;
     rc = jobq__job_check_uninterrupted(job);
     if (rc < 0)
         return rc;
 
-    rc = jobq__undo_load(job);
+    rc = jobq__undo_load(job); /* reads the stored steps once, and sets job->undo_run */
     if (rc < 0)
         return rc;
     if (job->undo_run)
         return begin_in_undo_run(job, name, kind, has_undo, begun_out, step_out);
-    job->cause.began_step = true;
+    job->cause.began_step = true; /* if the job now dies, the worker checks for undos */
     return jobq__steps_begin(job, name, kind, has_undo, begun_out, step_out);
 }

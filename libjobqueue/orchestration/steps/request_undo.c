@@ -27,6 +27,14 @@
 
 /* ---- cancellations --------------------------------------------------------------------------- */
 
+/* Prepares a store call on the job's attachments, whose reply is allocated in `memory`. With
+ * `no_wait`, the call fails instead of waiting if the job is locked. */
+static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, jobq_batch *memory)
+{
+    return (jobq_attachments){
+        .queue = job->queue, .id = job->id, .no_wait = no_wait, .out = memory};
+}
+
 /* Retries the job only if its fence (its delivery number) is unchanged. If a worker has undone it
  * since it was read, a retry would run it again from the beginning. */
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
@@ -46,18 +54,23 @@ static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_r
             : "its retention (keep_dead) has expired");
 }
 
-/* Makes a delayed job ready. A job that is suspended at a step awaits an attachment, and wakes at
- * any write of that key, even a deletion. This function therefore deletes the key, which does not
- * exist yet. If it has just been written, `only_new` leaves it alone. */
-static int wake_delayed_job(jobq__store *store, const jobq_record *job, jobq_attachments call)
+/* Makes a delayed job ready.
+ *
+ * A job that waits in a step, for example for an approval, names the attachment that will end its
+ * wait (job->awaited). The store wakes the job at any write of that key, even a deletion. Deleting
+ * the key, which does not exist yet, thus wakes the job without faking an approval. If the real
+ * approval has just arrived, `only_new` prevents its deletion. */
+static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_wait,
+                            jobq_batch *memory)
 {
-    const jobq_kv awaited = {.key = job->awaited};
-    jobq_update_params update = {JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1,
-                                 .results = &(int){0}};
+    const jobq_kv deletion = {.key = job->awaited};
+    jobq_attachments call = attachments_call(job, no_wait, memory);
+    jobq_update_params run_now = {JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1,
+                                  .results = &(int){0}};
 
-    if (job->awaited.n == 0)
-        return jobq__store_update_jobs(store, &update);
-    call.writes = &awaited;
+    if (job->awaited.n == 0) /* an ordinary delay or backoff */
+        return jobq__store_update_jobs(store, &run_now);
+    call.writes = &deletion;
     call.write_count = 1;
     call.only_new = true;
     return jobq__store_attachments(store, &call);
@@ -66,54 +79,59 @@ static int wake_delayed_job(jobq__store *store, const jobq_record *job, jobq_att
 /* Brings about a new run of the job, which will read the stored undo request. A running job is
  * stopped like any cancelled job, and a delayed one is woken. Returns a negative error code on
  * failure. */
-static int stop_or_wake_job(jobq__store *store, const jobq_attachments *call, bool hard)
+static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool hard, bool no_wait,
+                            jobq_batch *memory)
 {
-    jobq_cancel_params stop = {.id = call->id, .hard = hard, .only_reserved = true};
-    const jobq_record *job;
+    jobq_cancel_params stop = {.id = job->id, .hard = hard, .only_reserved = true};
+    const jobq_record *latest;
     int rc = jobq__store_cancel(store, &stop);
 
     if (rc < 0 || stop.result == JOBQ_EEXISTS) /* EEXISTS: it is running, and was asked to stop */
         return rc;
-    rc = jobq__store_find(store, call->queue, call->id, call->out);
-    job = call->out->first;
-    if (rc < 0 || !job)
+
+    /* The job is not running, but its state may have changed since the caller read it. */
+    rc = jobq__store_find(store, job->queue, job->id, memory);
+    latest = memory->first;
+    if (rc < 0 || !latest)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
-    if (job->state == JOBQ_DEAD) /* it has just died */
-        return jobq__cancel_by_undoing(store, job, hard, call->no_wait);
-    return job->state == JOBQ_DELAYED ? wake_delayed_job(store, job, *call) : 0;
+    if (latest->state == JOBQ_DEAD) /* it has just died, so start over for a dead job */
+        return jobq__cancel_by_undoing(store, latest, hard, no_wait);
+    return latest->state == JOBQ_DELAYED ? wake_delayed_job(store, latest, no_wait, memory) : 0;
 }
 
 /* Stores an undo request with the reason "cancelled", and makes the job run. For a dead job, a dry
  * run first checks that it can be retried. Returns JOBQ__UNDO_* or an error code. */
-static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job,
-                                     jobq_attachments *call, bool hard)
+static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job, bool hard,
+                                     bool no_wait, jobq_batch *memory)
 {
+    jobq_attachments call = attachments_call(job, no_wait, memory);
     jobq__undo_request request = {.reason = JOBQ__REASON_CANCELLED, .fence = job->fence};
     int rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ true) : 0;
 
     if (rc >= 0)
         rc = jobq__store_now(store, &request.at_ms);
     if (rc >= 0)
-        rc = jobq__undo_request_store(store, call, &request);
+        rc = jobq__undo_request_store(store, &call, &request);
     if (rc < 0)
         return rc;
-    if (call->result == JOBQ_ENOTFOUND) /* it has just completed */
+    if (call.result == JOBQ_ENOTFOUND) /* it has just completed */
         return JOBQ__UNDO_NOT_NEEDED;
 
     if (job->state == JOBQ_DEAD)
         rc = retry_dead_job(store, job, /* dry_run */ false);
     else
-        rc = stop_or_wake_job(store, call, hard);
+        rc = stop_or_wake_job(store, job, hard, no_wait, memory);
     if (rc < 0)
         return rc;
     /* JOBQ_EEXISTS means that the job already had an undo request. */
-    return call->result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
+    return call.result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
 }
 
+/* Returns JOBQ__UNDO_* or an error code. A job without pending undos is left alone, with the result
+ * JOBQ__UNDO_NOT_NEEDED (0). */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait)
 {
     jobq_batch batch = {0};
-    jobq_attachments call = {.queue = job->queue, .id = job->id, .no_wait = no_wait, .out = &batch};
     jobq__undos undos = {0};
     int rc = job->state == JOBQ_DONE ? 0 : jobq__undos_read(store, job, &batch, &undos);
 
@@ -122,12 +140,14 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
         if (undos.has_begun && job->state != JOBQ_DEAD)
             rc = JOBQ__UNDO_IN_PROGRESS;
         else
-            rc = request_undo_as_cancelled(store, job, &call, hard);
+            rc = request_undo_as_cancelled(store, job, hard, no_wait, &batch);
     }
     jobq__batch_free(&batch);
     return rc;
 }
 
+/* Repairs a race: a job got its first pending undo just as it was cancelled in the ordinary way,
+ * and is now dead without having been undone. */
 int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
 {
     jobq_batch found = {0};
@@ -140,14 +160,17 @@ int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
     return rc > 0 || rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
+/* Undoes a dead job because its parent, the job that pushed it and waited for it, is being
+ * undone. */
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
 {
-    /* This is the child's reason once its undos have succeeded, so it cannot be UNDO_FAILED. */
+    /* The request has the reason with which the child will end after its undos have succeeded. The
+     * child keeps its present reason, except for UNDO_FAILED, which would then be untrue. */
     const uint8_t reason =
         child->reason == JOBQ__REASON_UNDO_FAILED ? JOBQ__REASON_NOT_RETRYABLE : child->reason;
     const jobq__undo_request request = {reason, child->error, child->died_at_ms, child->fence};
     jobq_batch batch = {0};
-    jobq_attachments call = {.queue = child->queue, .id = child->id, .out = &batch};
+    jobq_attachments call = attachments_call(child, /* no_wait */ false, &batch);
     jobq__undos undos;
     int rc = jobq__undos_read(store, child, &batch, &undos);
 
@@ -173,12 +196,15 @@ static bool must_undo(const jobq__undos *undos, jobq__cause cause,
         return true;
     if (!undos->is_requested)
         return cause.gives_up;
-    /* The job already has an undo request. It needs another run only if this one did not try the
-     * undos: it executed ordinary steps because the request came too late, or the job had
-     * expired. */
+    /* The job already has an undo request. If this run tried the undos and failed, the job stays
+     * dead. It gets another run only if this one never tried them: the request arrived while the
+     * handler was running ordinary steps (`began_step`), or the job expired before the handler was
+     * called. */
     return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
 }
 
+/* Stores the undo request with the reason and error that the job will end with after its undos.
+ * With review->class_only, the error is reduced to its class name, without message or trace. */
 static int store_request(jobq__store *store, jobq_attachments *call,
                          const jobq__undo_review *review, uint8_t reason)
 {
@@ -224,7 +250,9 @@ static int continue_with_undos(jobq__store *store, jobq_attachments *call,
 static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
                          jobq__disposition *disposition)
 {
-    if (disposition->reason == JOBQ__REASON_NONE) { /* the handler has returned normally */
+    if (disposition->reason == JOBQ__REASON_NONE) {
+        /* The handler has returned normally, but without reaching a step of an earlier run whose
+         * undo is pending. There is no exception, so the job needs an error message. */
         jobq__undos_explain_return(undos, review->message, sizeof(review->message));
         disposition->reason = JOBQ__REASON_NOT_RETRYABLE;
     }
@@ -232,8 +260,8 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
         disposition->reason = JOBQ__REASON_UNDO_FAILED;
     disposition->op = JOBQ_OP_DEAD;
     disposition->leaves_undos = true;
-    disposition->keep_ms = 0;
-    disposition->keep_tombstone = false;
+    disposition->keep_ms = 0;            /* forever */
+    disposition->keep_tombstone = false; /* keep the whole job, not only its id */
 }
 
 /* Changes the reason to "cancelled" if a cancel request has arrived that the worker has not seen.
@@ -250,6 +278,26 @@ static int apply_late_cancellation(jobq__store *store, const jobq__undo_review *
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
+/* Changes the disposition of a job that is about to end although it has pending undos. */
+static int undo_or_keep_as_dead(jobq__store *store, jobq_attachments *call,
+                                const jobq__undos *undos, jobq__undo_review *review,
+                                jobq__disposition *disposition)
+{
+    int rc;
+
+    if (must_undo(undos, review->cause, disposition))
+        return continue_with_undos(store, call, review, disposition);
+
+    rc = apply_late_cancellation(store, review, disposition);
+    if (rc != 0)
+        return rc;
+    if (disposition->reason == JOBQ__REASON_CANCELLED)
+        return continue_with_undos(store, call, review, disposition);
+    keep_as_dead(undos, review, disposition);
+    return 0;
+}
+
+/* A worker calls this before it stores a final outcome. `review` describes the finished run. */
 int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                        jobq__disposition *disposition)
 {
@@ -265,13 +313,8 @@ int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
     /* After a lost lease there are no items, and the store will reject the disposition. */
     const jobq__undos undos = jobq__undos_of(call.items, rc < 0 ? 0 : call.item_count);
 
-    /* A late cancellation changes the disposition, so must_undo is asked again afterwards. */
-    if (undos.pending > 0 && !must_undo(&undos, review->cause, disposition))
-        rc = apply_late_cancellation(store, review, disposition);
-    if (undos.pending > 0 && must_undo(&undos, review->cause, disposition))
-        rc = continue_with_undos(store, &call, review, disposition);
-    else if (undos.pending > 0 && rc == 0)
-        keep_as_dead(&undos, review, disposition);
+    if (undos.pending > 0)
+        rc = undo_or_keep_as_dead(store, &call, &undos, review, disposition);
     jobq__batch_free(&batch);
     return rc;
 }

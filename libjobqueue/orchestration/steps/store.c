@@ -12,9 +12,12 @@
  * 3. jobq__steps_write stores a record, provided that the worker still has the job's lease. A new
  *    outcome or checkpoint is "progress", which resets the job's tries and timeout.
  *
- * A "fence" is a number that increases with each delivery of the job. A failed step records the
- * fence of its run. If the dead job is retried later, that step runs again. If the handler instead
- * catches the failure and goes on to a new step, the fence is cleared and the failure is final.
+ * A "fence" is a number that increases with each delivery of the job, and so identifies a run.
+ *
+ * Suppose that the step "charge" fails in run 3. Its record gets failed_in_fence = 3, and the
+ * failure is "provisional": if the job dies and an operator retries it, "charge" runs again. If the
+ * handler instead catches the failure and goes on to the step "send invoice", the field is cleared.
+ * The failure is then "final": every later run replays it, and so takes the same path.
  *
  * An undo is "pending" while it may still have to run. A job is "suspended" when its run must end
  * so that it can wait in the queue: for a time, or until the "awaited" attachment is written. That
@@ -34,36 +37,48 @@
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
 enum { RESERVE_BYTES = 65536 }; /* beyond the size limit; see check_size */
 /* Steps are ordered across runs by their position: fence * this + the step's number in its run. */
-enum { POSITIONS_PER_RUN = 1 << 20 }; /* a step's position is fence * this + its handle */
-enum { LATE_UNDO_TRIES = 3 };         /* see jobq__steps_policy */
+enum { POSITIONS_PER_RUN = 1 << 20 };
+enum { LATE_UNDO_TRIES = 3 }; /* see jobq__steps_policy */
 
 /* The cache has two kinds of entries: attachments, and counters for each name of a step or signal.
  * The key of the latter is the name with its NUL, which is never the key of an attachment. */
 typedef struct {
-    jobq_slice key, value;
+    jobq_slice key;
+
+    /* For an attachment: */
+    jobq_slice value;
     size_t stored_size; /* differs from value.n after a checkpoint, which is not cached */
-    int64_t occurrences, used_signals; /* of a name: the steps begun, and the signals consumed */
+
+    /* For a name: */
+    int64_t occurrences;  /* the steps of this name that the run has begun */
+    int64_t used_signals; /* the signals of this name that are known to be consumed */
 } cache_entry;
 
 struct jobq__steps {
     cache_entry **table; /* a hash table with linear probing, at most half full */
     size_t table_capacity, entry_count;
-    jobq__begun_step **begun; /* indexed by handle */
+    jobq__begun_step **begun; /* this run's steps in order; a step's index is its `handle` */
     size_t begun_capacity, begun_count;
-    jobq__begun_step *failed;          /* the failures that no new step has followed yet */
+    jobq__begun_step *failed;          /* the steps with provisional failures */
     jobq__begun_step *running;         /* the steps whose functions are running */
     jobq_counters initial_counters;    /* the job's, before this run made progress */
     bool has_ended_step;               /* this run has stored the end of a step, or a wait */
     bool may_have_unreached_undo;      /* false lets jobq__steps_find_unreached skip its search */
     int64_t job_timeout_ms;            /* saved, because a step overrides the one in job->policy */
-    size_t stored_steps, stored_bytes; /* without signals */
-    int64_t signal_count;              /* used or not, at the last read */
+    size_t stored_steps, stored_bytes; /* for the job's size limits; signals do not count */
+    int64_t signal_count;              /* all signals that the job had at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
     int64_t last_call_ms;              /* how long that call took; 0 in a memory store */
     jobq__step_key awaited;            /* the key that the last write awaited; empty if none */
 };
 
 /* ---- the cache ------------------------------------------------------------------------------- */
+
+/* Returns what kind of attachment the key names (JOBQ__KEY_*). */
+static char type_of_key(jobq_slice key)
+{
+    return *(const char *)key.p;
+}
 
 static cache_entry **find_slot(cache_entry **table, size_t capacity, jobq_slice key)
 {
@@ -118,7 +133,7 @@ static cache_entry *find_or_add_entry(jobq__arena *arena, struct jobq__steps *st
 /* Sets an attachment's size, and updates the totals to which the job's limits apply. */
 static void set_stored_size(struct jobq__steps *steps, cache_entry *item, size_t size)
 {
-    const char key_type = *(const char *)item->key.p;
+    const char key_type = type_of_key(item->key);
 
     if (key_type == JOBQ__KEY_STEP && item->stored_size == 0)
         steps->stored_steps++;
@@ -158,6 +173,7 @@ jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
+/* Sets *out to the key of the oldest unconsumed signal of this name, which may not exist yet. */
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out)
 {
     cache_entry *counters = find_or_add_entry(&job->arena, job->steps, key_of_name(name));
@@ -173,7 +189,8 @@ int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out
     }
 }
 
-/* Each signal also writes a numbered "arrival" key, so that a job can await one of any name. */
+/* Sets *out to a key that the next signal of any name will write. A job can await only one key, so
+ * it awaits this "arrival" key to wait for any of several signals. */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out)
 {
     jobq__step_key_make(out, JOBQ__KEY_ARRIVAL, "*", job->steps->signal_count);
@@ -205,8 +222,8 @@ int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *na
 
 /* ---- store calls ----------------------------------------------------------------------------- */
 
-/* Saves the store's time from a reply, and the call's duration, by which that time may be
- * behind. */
+/* Saves the store's time from a reply. The store read its clock at some point during the call, so
+ * the saved time can be behind by as much as the call's duration. */
 static void sync_clock(struct jobq__steps *steps, const jobq__store *store, int64_t now_ms,
                        int64_t sent_us)
 {
@@ -280,7 +297,7 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
             !cache_attachment(&job->arena, steps, call.items[i]))
             return jobq__error_nomem();
     for (size_t i = 0; i < call.item_count && !steps->may_have_unreached_undo; i++)
-        steps->may_have_unreached_undo = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
+        steps->may_have_unreached_undo = type_of_key(call.items[i].key) == JOBQ__KEY_UNDO;
     steps->signal_count = jobq__signal_count(call.items, call.item_count);
     job->steps = steps;
     return 0;
@@ -302,21 +319,30 @@ int jobq__steps_read_signals(jobq_job *job)
     return read_attachments(job, job->steps);
 }
 
+/* Returns how many bytes an attachment now contributes to steps->stored_bytes. */
+static size_t counted_size(const struct jobq__steps *steps, jobq_slice key)
+{
+    const cache_entry *item;
+
+    if (!key.p || type_of_key(key) == JOBQ__KEY_SIGNAL)
+        return 0;
+    item = find_entry(steps, key);
+    return item ? item->stored_size : 0;
+}
+
 /* Returns JOBQ_ELIMIT if the job's steps would be too large once the step's record has `size`
- * bytes, and otherwise 0. The attachment that write->other replaces no longer counts. */
+ * bytes, and otherwise 0. Besides the record, a write can replace or delete a second attachment
+ * (write->other), such as the report of child jobs whose results move into the record. */
 static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,
                       const jobq__step_write *write)
 {
-    const jobq_slice other_key = write->other.key;
     const bool has_value = write->record->value.body || write->record->children.p;
-    const cache_entry *old = find_entry(job->steps, step->key);
-    const cache_entry *other = other_key.p && *(const char *)other_key.p != JOBQ__KEY_SIGNAL
-                                   ? find_entry(job->steps, other_key)
-                                   : NULL;
-    const size_t total = job->steps->stored_bytes + size - (old ? old->stored_size : 0) -
-                         (other ? other->stored_size : 0);
+    const size_t freed =
+        counted_size(job->steps, step->key) + counted_size(job->steps, write->other.key);
+    const size_t total = job->steps->stored_bytes + size - freed;
 
-    /* The reserve is for recording that a step has ended, although its result did not fit. */
+    /* If a step's result does not fit, its end must still be recorded, or it would run again. A
+     * record without a value may therefore exceed the limit a little. */
     if (total <= JOBQ__STEPS_MAX_BYTES + (has_value ? 0 : RESERVE_BYTES))
         return 0;
     return jobq__error_set_subject(JOBQ_ELIMIT, step->name, strlen(step->name),
@@ -325,7 +351,7 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
-/* Adds the step to steps->failed if it has a failure that is not final yet. */
+/* Adds the step to steps->failed if it has a provisional failure. */
 static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
     if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
@@ -340,8 +366,9 @@ static int64_t counted_runs(const jobq_counters *counters)
     return counters->failures + counters->crashes + counters->releases;
 }
 
-/* Updates the cache after a write. Of a RUNNING record, only the size is kept, because this run
- * never reads it and a step may write millions of checkpoints. Returns false if out of memory. */
+/* Updates the cache and `step` after its record was written. Of a RUNNING record, only the size is
+ * kept, because this run never reads it and a step may write millions of checkpoints. Returns false
+ * if out of memory. */
 static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
                          jobq_slice encoded)
 {
@@ -370,8 +397,9 @@ static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENC
     return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY), jobq__slice(fence, FENCE_SIZE)};
 }
 
-/* Updates the cache after send_write, which puts the step's record first in call->writes. Also sets
- * write->awaited_value. */
+/* Updates the cache after send_write, which puts the step's record first in call->writes. If the
+ * awaited attachment exists already, as when a signal came before its wait, the store has returned
+ * it, and write->awaited_value is set to it. */
 static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                        const jobq_attachments *call)
 {
@@ -394,7 +422,8 @@ static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *
 }
 
 /* Stores `write` atomically, and updates the cache. `encoded` is its record. `undo` is a further
- * attachment to store, unless its key is NULL. */
+ * attachment to store, unless its key is NULL. A write `is_repetition` if it stores a record
+ * without a new outcome or checkpoint. */
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                       jobq_slice encoded, jobq_kv undo)
 {
@@ -414,8 +443,9 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     if (is_progress && counted_runs(&job->counters) > 0)
         writes[call.write_count++] = progress_attachment(job, fence);
 
-    /* Each write replaces the job's awaited key. If a concurrent step ends after the job was
-     * suspended, its write must therefore repeat that key. */
+    /* Each write replaces the job's awaited key. Suppose that one branch of an async handler has
+     * suspended the job to wait for a signal, and a step in another branch then ends. That step's
+     * write must repeat the signal's key, or the signal would not wake the job. */
     if (job->suspended && steps->awaited.n > 0)
         call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
     rc = call_store(job, steps, &call);
@@ -452,21 +482,27 @@ static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__ste
     return rc;
 }
 
+/* Encodes write->record. New failures get this run's fence, which makes them provisional. */
+static void encode_record(const jobq_job *job, const jobq__step_write *write, jobq__buf *out)
+{
+    jobq__step_record record = *write->record;
+    const bool has_failures = jobq__step_has_failed(&record) || record.failures != 0;
+
+    if (!write->is_repetition)
+        record.failed_in_fence = has_failures ? job->fence : 0;
+    /* Once half of the space is used, stack traces are dropped to leave room for results. */
+    if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2)
+        record.error_trace = NULL;
+    jobq__step_record_encode(out, &record);
+}
+
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write)
 {
     jobq__buf encoded = {0};
     int rc = 0;
 
     if (write->record) {
-        jobq__step_record record = *write->record;
-
-        if (!write->is_repetition)
-            record.failed_in_fence =
-                jobq__step_has_failed(&record) || record.failures ? job->fence : 0;
-        /* Once half of the space is used, stack traces are dropped to leave room for results. */
-        if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2)
-            record.error_trace = NULL;
-        jobq__step_record_encode(&encoded, &record);
+        encode_record(job, write, &encoded);
         rc = encoded.failed ? jobq__error_nomem() : check_size(job, step, encoded.n, write);
     }
 
@@ -494,32 +530,30 @@ int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t coun
     return rc;
 }
 
+/* ---- counters after a crash ------------------------------------------------------------------ */
+
 static bool is_started_function(jobq_kv item)
 {
-    const char key_type = *(const char *)item.key.p;
+    const char key_type = type_of_key(item.key);
     jobq__step_record record;
 
     return (key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
            jobq__step_record_decode(item.value, &record) && record.is_started;
 }
 
-/* Progress resets a job's counters only in memory until the run ends, so the reset is lost if the
- * worker dies. This function makes up for it. Each run adds at most 1 to the counters, so their sum
- * is capped at the number of runs since the last progress. */
-void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
-                                  jobq_counters *counters)
-{
-    int64_t *const counts[] = {&counters->crashes, &counters->failures, &counters->releases};
-    jobq_batch batch;
-    jobq_attachments call;
-    int64_t runs = INT64_MAX;
-    bool in_step = false;
+/* What a job's attachments show about its earlier runs. */
+typedef struct {
+    int64_t runs_since_progress; /* INT64_MAX if no progress is recorded */
+    bool ended_in_function;      /* the function of a step or undo has started, but not ended */
+} earlier_runs;
 
-    /* `was_rescued` means that the job's last worker died. Otherwise one crash needs no change. */
-    if (counters->crashes == 0 || (counted_runs(counters) == 1 && !job->was_rescued))
-        return;
-    batch = (jobq_batch){0};
-    call = (jobq_attachments){.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+/* Treats a store error like a job without attachments. */
+static earlier_runs read_earlier_runs(jobq__store *store, const jobq_record *job)
+{
+    earlier_runs earlier = {.runs_since_progress = INT64_MAX};
+    jobq_batch batch = {0};
+    jobq_attachments call = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+
     if (jobq__store_attachments(store, &call) < 0) {
         call.item_count = 0;
         jobq__error_clear();
@@ -528,21 +562,49 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
         jobq__decoder in = jobq__decoder_of(call.items[i].value);
 
         if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
-            runs = job->fence - jobq__decode_int_in(&in, 0, job->fence);
+            earlier.runs_since_progress = job->fence - jobq__decode_int_in(&in, 0, job->fence);
         else
-            in_step |= is_started_function(call.items[i]);
+            earlier.ended_in_function |= is_started_function(call.items[i]);
     }
+    jobq__batch_free(&batch);
+    return earlier;
+}
+
+/* Lowers the counters so that counted_runs() is at most `max_runs`. Crashes are lowered last. */
+static void cap_counted_runs(jobq_counters *counters, int64_t max_runs)
+{
+    int64_t *const counts[] = {&counters->crashes, &counters->failures, &counters->releases};
+    int64_t remaining = max_runs;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
-        *counts[i] = jobq__min(*counts[i], runs);
-        runs -= *counts[i];
+        *counts[i] = jobq__min(*counts[i], remaining);
+        remaining -= *counts[i];
     }
+}
+
+/* Progress resets a job's counters only in memory until the run ends, so the reset is lost if the
+ * worker dies. This function makes up for it when the job is fetched again.
+ *
+ * For example, runs 1 and 2 fail, and run 3 completes a step and then crashes. The store has two
+ * failures and a crash. Only one run has ended since the progress, so only the crash is kept. */
+void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
+                                  jobq_counters *counters)
+{
+    const bool worker_died = job->was_rescued;
+    earlier_runs earlier;
+
+    if (counters->crashes == 0)
+        return;
+    if (counted_runs(counters) == 1 && !worker_died)
+        return; /* a single crash, with no earlier counts to reset */
+
+    earlier = read_earlier_runs(store, job);
+    cap_counted_runs(counters, earlier.runs_since_progress);
     /* A crash inside a step's function uses a try of that step instead of one of the job. */
-    if (in_step && job->was_rescued && counters->crashes > 0) {
+    if (earlier.ended_in_function && worker_died && counters->crashes > 0) {
         counters->crashes--;
         jobq__retry_count_interrupted_step(counters);
     }
-    jobq__batch_free(&batch);
 }
 
 /* ---- running functions ----------------------------------------------------------------------- */
@@ -563,7 +625,8 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, b
     return policy;
 }
 
-/* Returns the first running step that has no record in the store. */
+/* Returns the first running step that has no record in the store. The worker reports it in its
+ * status, because operators could not see it otherwise. */
 static jobq_running_step first_unstored(const jobq__begun_step *running)
 {
     for (const jobq__begun_step *step = running; step; step = step->next_running)
@@ -583,10 +646,23 @@ static const jobq__begun_step *find_shortest_timeout(const jobq__begun_step *run
     return shortest;
 }
 
+/* Gives the job the settings of its running step, or its own timeout if no step runs, and
+ * restarts the timeout. Of several concurrent steps, the one with the shortest timeout is used. */
+static void apply_running_steps_to_job(jobq_job *job)
+{
+    const jobq__begun_step *shortest = find_shortest_timeout(job->steps->running);
+
+    job->running_step = shortest ? shortest->where : NULL;
+    job->unstored_step = first_unstored(job->steps->running);
+    job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
+    job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
+    jobq_job_reset_timeout(job);
+}
+
+/* Adds the step to the list of running steps, or removes it. */
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running)
 {
     jobq__begun_step **link = &job->steps->running;
-    const jobq__begun_step *shortest;
 
     while (*link && *link != step)
         link = &(*link)->next_running;
@@ -595,19 +671,16 @@ void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_runn
     else if (*link)
         *link = step->next_running;
 
-    /* A job has one timeout, so of concurrent steps the one with the shortest stands for all. */
-    shortest = find_shortest_timeout(job->steps->running);
-    job->running_step = shortest ? shortest->where : NULL;
-    job->unstored_step = first_unstored(job->steps->running);
-    job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
-    job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
-    jobq_job_reset_timeout(job);
+    apply_running_steps_to_job(job);
 }
 
 /* Whether an earlier run may have ended inside this step's function. A crash or a "stall" (a run
- * that was cut short without using a try) shows that a run was interrupted, but not where. To save
- * a write, the start of a step's first try is usually not stored. A step without a record is then
- * suspected only if this run has not ended another step, since the earlier run got no further. */
+ * that was cut short without using a try) shows that a run was interrupted, but not where, because
+ * the start of a step's first try is usually not stored.
+ *
+ * Suppose that a handler has the steps A, B and C, and that only A is stored after a crash. The
+ * crash may have happened in B. It cannot have happened in C, because B would then be stored. So
+ * once this run has ended a step (B), further steps without a record (C) are not suspected. */
 bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step)
 {
     const jobq_counters *counters = &job->steps->initial_counters;
@@ -630,14 +703,17 @@ static jobq_slice step_attachment(const jobq_job *job, char key_type, const jobq
 /* Returns 1 for a failed function whose undo is pending, 0 or an error code. */
 static int needs_undo(jobq_job *job, const jobq__begun_step *step)
 {
+    const bool is_failed_function =
+        step->record.kind == JOBQ_STEP_KIND_FUNCTION && step->record.state == JOBQ_STEP_FAILED;
     jobq__step_record undo;
     jobq__undos undos;
     int rc;
 
-    if (!step->has_undo || step->record.kind != JOBQ_STEP_KIND_FUNCTION ||
-        step->record.state != JOBQ_STEP_FAILED ||
-        !jobq__step_record_decode(step_attachment(job, JOBQ__KEY_UNDO, step), &undo) ||
-        undo.state == JOBQ_STEP_DONE)
+    if (!step->has_undo || !is_failed_function)
+        return 0;
+    if (!jobq__step_record_decode(step_attachment(job, JOBQ__KEY_UNDO, step), &undo))
+        return 0;
+    if (undo.state == JOBQ_STEP_DONE)
         return 0;
     rc = jobq__steps_undos(job, &undos);
     return rc < 0 ? rc : jobq__undo_is_pending(&undos, &undo);
@@ -683,6 +759,8 @@ static int finalize_caught_failures(jobq_job *job)
     return rc;
 }
 
+/* For a handler that has returned, and so has caught all failures: suspends the job if a failed
+ * step still has to be undone. */
 int jobq__steps_undo_caught_failures(jobq_job *job)
 {
     int rc = 0;
@@ -702,8 +780,10 @@ int jobq__steps_undo_caught_failures(jobq_job *job)
 static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_record *record = &step->record;
+    const bool is_provisional = record->failed_in_fence != 0;
+    const int64_t last_fence_before_retry = jobq__job_retry_fence(job); /* 0 if never retried */
 
-    if (!record->failed_in_fence || record->failed_in_fence > jobq__job_retry_fence(job))
+    if (!is_provisional || record->failed_in_fence > last_fence_before_retry)
         return;
     /* A wait that has timed out starts afresh, like a new step. */
     step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
@@ -720,11 +800,17 @@ void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
     jobq__job_suspend(job, due_at_ms ? due_at_ms - jobq__steps_now(job) : JOBQ__TEN_YEARS_MS);
 }
 
+static bool must_stop(jobq_job *job)
+{
+    if (job->suspended || jobq_job_is_stopping(job))
+        return true;
+    /* A job whose lease is lost also counts as cancelled, but that is no reason to suspend it. */
+    return jobq_job_is_cancelled(job) && !jobq_job_is_lost(job);
+}
+
 bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 {
-    /* A job whose lease is lost also counts as cancelled, but that is no reason to suspend it. */
-    if (!job->suspended && !jobq_job_is_stopping(job) &&
-        (!jobq_job_is_cancelled(job) || jobq_job_is_lost(job)))
+    if (!must_stop(job))
         return false;
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
     return true;
@@ -797,21 +883,17 @@ static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq
                                jobq_step_kind_name(kind));
 }
 
-/* Notes that the step has an undo, whose record is stored with the step's next write. Returns 1 if
- * the undo must run now because the step's failure was caught, 0 if not, or an error code. */
+/* Notes that the step has an undo, whose record is stored with the step's next write. Returns 0 or
+ * an error code. */
 static int register_undo(jobq_job *job, jobq__begun_step *step)
 {
-    int rc = 0;
-
     step->has_undo = true;
     step->must_store_undo = !step_attachment(job, JOBQ__KEY_UNDO, step).p;
     /* A deployment has added the undo to a step that was already stored. That step may never be
      * written again, so an empty write stores the undo now. */
     if (step->must_store_undo && step->is_stored)
-        rc = jobq__steps_write(job, step, &(jobq__step_write){0});
-    if (rc < 0)
-        return rc;
-    return step->record.failed_in_fence ? 0 : needs_undo(job, step);
+        return jobq__steps_write(job, step, &(jobq__step_write){0});
+    return 0;
 }
 
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
@@ -830,7 +912,12 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
 
     reopen_if_retried(job, step);
     track_failure(job->steps, step);
-    must_undo = has_undo ? register_undo(job, step) : 0;
+    rc = has_undo ? register_undo(job, step) : 0;
+    if (rc < 0)
+        return rc;
+
+    /* A failed step is undone here only once its failure is final, that is, caught. */
+    must_undo = has_undo && step->record.failed_in_fence == 0 ? needs_undo(job, step) : 0;
     if (must_undo < 0)
         return must_undo;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
@@ -848,6 +935,7 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
 
 /* ---- undos ----------------------------------------------------------------------------------- */
 
+/* Begins a step only to read its record, for a job that is being undone. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out)
 {
@@ -873,6 +961,7 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
     return 0;
 }
 
+/* Switches `step` to the key and record of its undo, which then runs and is stored like a step. */
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_key key;
@@ -893,6 +982,7 @@ int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
+/* Summarizes the undos in the cache. jobq__undos_of needs the attachments in key order. */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out)
 {
     const struct jobq__steps *steps = job->steps;
@@ -908,6 +998,8 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
     return items ? 0 : jobq__error_nomem();
 }
 
+/* Finds a step of an earlier run that has a pending undo and that this run has not begun, for
+ * example because the handler took another branch. Sets *name_out to its name, or to NULL. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 {
     jobq__undos undos = {0};

@@ -2,7 +2,10 @@
  *
  * The state that all processes of a worker share: shutdown, pause, readiness and counters. There
  * are no locks. The comments name the process that writes a field: the master (supervisor), the
- * dispatcher (fetches and acknowledges jobs) or a child.
+ * dispatcher (fetches and acknowledges jobs) or a child (runs handlers).
+ *
+ * A worker can be configured to "recycle" its whole pool: at a limit such as recycle_time, all its
+ * processes exit, so that they are started again with newly deployed code (master/recycle.c).
  */
 #ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
@@ -21,7 +24,7 @@ enum {
 /* The causes of a pause of the whole worker. */
 enum {
     JOBQ__PAUSED_BY_SIGNAL = 1, /* from SIGUSR2 until SIGCONT */
-    JOBQ__PAUSED_AT_LIMIT = 2   /* the pool is about to be recycled (master/recycle.c) */
+    JOBQ__PAUSED_AT_LIMIT = 2   /* the pool is about to be recycled */
 };
 
 /* Why a worker stops, with the message for its log. The first reason that is set is kept. */
@@ -48,11 +51,12 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
-/* A restart request increments a counter in the store. A "restart mark" is a snapshot of those
- * counters, so a higher value in the store means a newer request. The values are
+/* A "restart mark" is a snapshot of the two counters in the store that restart requests increment.
+ * For example, a worker that started at generation 7 restarts when it reads 8. Both values are
  * JOBQ__RESTART_MARK_UNKNOWN until they have been read. */
 typedef struct {
-    jobq__atomic_i64 generation, control_version;
+    jobq__atomic_i64 generation;      /* counts the requests to restart all workers */
+    jobq__atomic_i64 control_version; /* also counts restarts of selected workers, and pauses */
 } jobq__shared_mark;
 enum { JOBQ__RESTART_MARK_UNKNOWN = -1 };
 
@@ -71,19 +75,22 @@ static inline jobq_restart_mark jobq__shared_mark_get(const jobq__shared_mark *s
 typedef struct {
     /* Written by any process: */
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_*; it only increases */
-    /* The stop was asked for (by a signal, an operator or stop()), and is not just due to a
-     * limit. */
+    /* 1 if a signal, an operator or stop() asked for the stop. It stays 0 if the worker stops by
+     * itself, for example at max_jobs. */
     jobq__atomic_u32 stop_requested;
+    /* If both are set, an interrupted job gives the worker the exit code of Ctrl-C. */
     jobq__atomic_u32 got_sigint, got_second_signal;
     jobq__atomic_u32 stop_signal;   /* the latest signal that asked for the stop, or 0 */
     jobq__atomic_u32 stop_reason;   /* JOBQ__STOP_* */
     jobq__atomic_i64 stop_number;   /* replaces %lld in the reason's message */
     jobq__atomic_u32 paused;        /* JOBQ__PAUSED_* flags */
-    jobq__atomic_u32 limit_reached; /* the pool stops when it has no jobs (master/recycle.c) */
+    jobq__atomic_u32 limit_reached; /* 1 = recycle the pool as soon as it has no jobs */
 
     /* Written by the dispatcher: */
-    jobq__shared_mark restart_mark;   /* later requests restart the worker */
-    jobq__shared_mark seen_mark;      /* the requests seen so far, which the next worker ignores */
+    jobq__shared_mark restart_mark; /* from the worker's start; later requests restart it */
+    /* The latest counters read. At a restart, this becomes the restart_mark of the new worker, so
+     * that the same request does not restart that one too. */
+    jobq__shared_mark seen_mark;
     jobq__atomic_u32 ready;           /* serving: connected, not draining, not paused */
     jobq__atomic_u32 registered;      /* the worker has registered in the store */
     char stop_detail[384];            /* suffix for the stop message, written before stop_reason */
@@ -94,30 +101,34 @@ typedef struct {
     jobq__atomic_i64 watchdog_deadline_ms;
     /* Other processes need to wake the dispatcher only while this is set. */
     jobq__atomic_u32 dispatcher_sleeping;
-    jobq__atomic_u32 assigned; /* jobs in children */
+    jobq__atomic_u32 assigned; /* the number of jobs currently handed to children */
     /* The number of children that the master maintains. Only autoscaling changes it. */
     jobq__atomic_u32 processes;
     /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
     jobq__atomic_u32 spare;
     jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
-    jobq__atomic_i64 jobs_run;      /* handlers that ran (compared with the worker's job limit) */
-    jobq__atomic_u32 child_started; /* child: one has completed its startup */
+    jobq__atomic_i64 jobs_run; /* how many handlers have run, for max_jobs */
+
+    /* Written by the children: */
+    jobq__atomic_u32 child_started; /* at least one child has completed its startup */
 
     /* Written by any process while the application cannot start jobs, for example because its
      * database is down (common/loop_events.c). */
     struct {
-        jobq__atomic_i64 since_ms;   /* 0 if there is none */
+        jobq__atomic_i64 since_ms;   /* when the outage began, or 0 without an outage */
         jobq__atomic_i64 min_end_ms; /* the outage lasts at least until then */
         jobq__atomic_u32 unlogged;   /* `cause` is complete and has yet to be logged */
         char cause[512];
     } app_outage;
 
     /* Written by the master: */
-    jobq__atomic_u32 replaced; /* a new worker is taking over, and now owns the ready_file */
-    jobq__atomic_u32 dispatcher_starts;
-    jobq__atomic_i64 master_round_ms; /* when its loop last ran, on the monotonic clock */
-    /* Set during long waits. A child clears it and wakes the master. */
+    /* A new worker is taking over. It now owns the file for readiness probes (ready_file). */
+    jobq__atomic_u32 replaced;
+    jobq__atomic_u32 dispatcher_starts; /* above 1 if the dispatcher had to be restarted */
+    jobq__atomic_i64 master_round_ms;   /* when its loop last ran, on the monotonic clock */
+    /* Set while the master sleeps for longer than its usual tick. A child that needs its attention,
+     * for example because the child is exiting, clears this and wakes the master. */
     jobq__atomic_u32 master_sleeping;
     char worker_id[JOBQ__WORKER_ID_SIZE];
     uint32_t slot_count; /* the number of per-child areas in shared memory (shm.h) */
@@ -130,8 +141,8 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
 /* Applies a stop signal. The first one drains, and a later TERM or INT ends running handlers. */
 void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
                                         bool is_first);
-/* Begins to recycle the whole pool at a limit such as recycle_time (master/recycle.c): it starts no
- * more jobs, and exits when the running ones have ended. */
+/* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
+ * ended. */
 void jobq__control_block_reach_limit(jobq__control_block *control_block);
 /* Sets the exit code of a worker that has interrupted a job. */
 void jobq__control_block_set_interrupted(jobq__control_block *control_block);

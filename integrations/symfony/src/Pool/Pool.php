@@ -87,17 +87,19 @@ final class Pool
         $this->batch = new Batch($transports, $messenger, $settings, $logger);
         $this->startedAt = microtime(true);
         $this->restartRequestedInOtherStores(); // The first call records the current versions.
-        if ($transports) {
-            $store = reset($transports)->store;
-        } else {
+        if ($this->isPolling()) {
             $this->pollStore = new PollStore();
             $store = $this->pollStore->queue;
+            $backoff = 1;
+        } else {
+            $store = array_values($transports)[0]->store;
+            $backoff = self::REDELIVERY_BACKOFF;
         }
         // Tries are unlimited (0), because Messenger's retry strategy decides when to give up.
         $this->native = new NativeWorker(
             $store,
             // @phpstan-ignore argument.type (the extension validates the options)
-            ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet'],
+            ...$options + ['tries' => 0, 'backoff' => $backoff, 'output' => 'quiet'],
         );
     }
 
@@ -128,7 +130,7 @@ final class Pool
             ->run(array_column($this->transports, 'queue'));
         // If the store has caused the failure, a query through the transport repeats the error with Symfony's remedy,
         // such as messenger:setup-transports. The count itself is not needed.
-        if ($status !== 0 && $this->transports) {
+        if ($status !== 0 && !$this->isPolling()) {
             try {
                 array_values($this->transports)[0]->getMessageCount();
             } catch (TransportException $e) {
@@ -137,6 +139,11 @@ final class Pool
         }
 
         return $status;
+    }
+
+    private function isPolling(): bool
+    {
+        return $this->transports === [];
     }
 
     private function startChild(): void
@@ -166,30 +173,42 @@ final class Pool
 
             return false;
         }
-        // An idle turn dispatches WorkerRunningEvent without a message, as an idle messenger:consume does. It also
-        // tests the listeners of that event: whether one that threw after the last message ($error) keeps failing, and
-        // whether an `outage`, which backOff() has begun in any child, is over.
-        $error = $this->messenger->takeLoopError();
-        $needsIdleTurn = ($this->isIdle && $this->transports) || $error || isset($event->data['outage']);
+        $wasIdle = $this->isIdle;
         $this->isIdle = true;
+        $this->runIdleTurnIfNeeded($wasIdle, inOutage: isset($event->data['outage']));
+
+        return !$this->messenger->stopped;
+    }
+
+    /**
+     * Runs a turn without a message, which only dispatches WorkerRunningEvent. There are three reasons to do so:
+     *
+     * - The child is idle, and listeners expect the event, as under messenger:consume. In a polling pool, an empty poll
+     *   dispatches it already.
+     * - A listener of the event threw after the last message. If it throws again, for example because its cache is
+     *   down, the child backs off. Otherwise the first error is only logged.
+     * - Some child has called backOff() ($inOutage), and the turn tests whether the listeners work again.
+     */
+    private function runIdleTurnIfNeeded(bool $wasIdle, bool $inOutage): void
+    {
+        $earlierError = $this->messenger->takeLoopError();
+        $needsIdleTurn = ($wasIdle && !$this->isPolling()) || $earlierError || $inOutage;
         try {
             if ($needsIdleTurn && !$this->messenger->stopped) {
                 $this->runTurn($this->messenger->idle(...));
             }
-            $idleError = $this->messenger->takeLoopError();
-            if ($idleError) {
-                $this->backOff($idleError);
-            } elseif ($error) {
+            $newError = $this->messenger->takeLoopError();
+            if ($newError) {
+                $this->backOff($newError);
+            } elseif ($earlierError) {
                 $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
-                    'error' => $error->getMessage(),
-                    'exception' => $error,
+                    'error' => $earlierError->getMessage(),
+                    'exception' => $earlierError,
                 ]);
             }
         } catch (\Throwable $e) {
             $this->backOff($e);
         }
-
-        return !$this->messenger->stopped;
     }
 
     /**
@@ -207,40 +226,50 @@ final class Pool
         }
     }
 
-    /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
+    /** The pool's handler for every job. Its return value is the job's result. */
     private function handleJob(Job $job): mixed
     {
         JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
         $this->isIdle = false;
         $this->messenger->events->received = false; // becomes true when Messenger begins to handle a message
-        if (!$this->transports) {
-            if ($this->restartRequestedInOtherStores()) {
-                $this->native->restart();
-            } else {
-                $this->poll($job);
-            }
-
-            return null;
+        if (!$this->isPolling()) {
+            return $this->handleMessage($job);
         }
+
+        if ($this->restartRequestedInOtherStores()) {
+            $this->native->restart();
+        } else {
+            $this->poll($job);
+        }
+
+        return null;
+    }
+
+    /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
+    private function handleMessage(Job $job): mixed
+    {
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
+        $isDecoded = false;
         try {
             $envelope = $transport->receive($job);
             // receive() has already failed a job that it cannot decode.
             if (!$envelope) {
                 return null;
             }
+            // The transport records the message's outcome in this stamp.
             $stamp = Transport::stampOf($envelope);
+            $isDecoded = true;
             $stamp->inPool = true;
             $this->runTurn(fn() => $this->messenger->handle($name, $envelope));
-            // A message that has no outcome yet is held by a batch handler.
+            // A BatchHandlerInterface keeps its message unacknowledged until it processes the whole batch.
             if (!$stamp->settled) {
                 $this->runTurn(fn() => $this->batch->complete($job, $stamp));
             }
 
             return $stamp->result;
         } catch (\Throwable $e) {
-            if (isset($stamp) && !$this->messenger->events->received) {
+            if ($isDecoded && !$this->messenger->events->received) {
                 // The message was decoded, but Messenger did not begin to handle it. Only the rate limiter runs in
                 // between, so the message returns to its queue without a failure.
                 $this->backOff($e);
@@ -289,7 +318,7 @@ final class Pool
             if (!$concernsMessage) {
                 $this->backOff($e);
                 if ($this->settings->stopWhenEmpty) {
-                    $this->native->stop(1);
+                    $this->native->stop(1); // the exit status
                 } else {
                     $job->release(0);
                 }
