@@ -20,9 +20,12 @@ use JobQueue\Internal\Arguments;
  *
  * - It checks for transactions that the job has left open, before Laravel continues the chain, updates the batch and
  *   deletes the job.
- * - It supports jobs with steps (see HasSteps). If a step suspends the job, for example to sleep, the middleware sees a
- *   job that has returned after a release().
- * - The later jobs of a chain or batch inherit this job's tags (see JobOptions::inheriting()).
+ * - It supports jobs with steps, which are parts of handle() whose results are stored so that a later run skips them
+ *   (see HasSteps). If a step suspends the job, for example to sleep, the middleware sees a job that has returned after
+ *   a release().
+ * - The later jobs of a chain or batch inherit this job's tags and a reference to this job, so that deleting the jobs
+ *   tagged "user:42" also finds them. JobOptions::inheriting($values, $callback) adds such values to the jobs that
+ *   $callback dispatches.
  *
  * @internal
  */
@@ -35,9 +38,17 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         private readonly Job $job,
     ) {
         parent::__construct($dispatcher, $container);
-        // Laravel has no hook between the middleware and handle(), where it only calls the bus's dispatchNow(). This
-        // proxy of the bus wraps that call.
-        $this->dispatcher = new class ($dispatcher, $transactions, $job) {
+        $this->dispatcher = self::guardedBus($dispatcher, $transactions, $job);
+    }
+
+    /**
+     * Returns a proxy of the bus that wraps the job's handle(). Laravel has no hook between the middleware and
+     * handle(), where it only calls the bus's dispatchNow().
+     */
+    private static function guardedBus(Dispatcher $bus, TransactionGuard $transactions, Job $job): object
+    {
+        return new class ($bus, $transactions, $job) {
+            /** Set by dispatchThroughMiddleware(), because the locks are known only once the job is unserialized. */
             public ?OverlapLocks $locks = null;
 
             public function __construct(
@@ -55,16 +66,19 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 }
                 $handle = fn() => $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
                 $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
+                $this->keepResultForParent($result);
 
-                // A result is stored only for a child job, whose parent waits for it in HasSteps::call(). Such a job
-                // has a flowId.
+                return $result;
+            }
+
+            /** A result is stored only for a child job, whose parent waits for it in HasSteps::call(). */
+            private function keepResultForParent(mixed $result): void
+            {
                 $isChild = $this->job->native()->flowId !== null;
                 $packed = $isChild ? StepValue::pack($result) : null;
                 $this->job->result = Job::isEncrypted($this->job->payload())
                     ? EncryptedStep::encrypt($packed)
                     : $packed;
-
-                return $result;
             }
         };
     }
@@ -83,18 +97,23 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 
     /**
      * Unserializes the job. Unlike in Laravel, a missing model does not fail a job that has completed steps, because
-     * one of those may have deleted it. The property is left unset, so that only reading it throws.
+     * one of its own steps may have deleted the model.
      */
     private function restoreCommand(array $data, array $arguments): mixed
     {
         try {
             return parent::getCommand($data, ...$arguments);
         } catch (ModelNotFoundException $e) {
-            // restoreModel() identifies the trait SerializesModels.
-            throw_unless(method_exists($data['commandName'], 'restoreModel') && $this->job->hasStoredSteps(), $e);
+            $usesSerializesModels = method_exists($data['commandName'], 'restoreModel');
+            throw_unless($usesSerializesModels && $this->job->hasStoredSteps(), $e);
         }
 
-        // Restores the properties one by one, to find those whose model is missing.
+        return $this->restoreWithoutMissingModels($data);
+    }
+
+    /** Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws. */
+    private function restoreWithoutMissingModels(array $data): object
+    {
         $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
         $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
         // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
@@ -125,9 +144,12 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 
     protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
     {
+        // If an earlier run was killed, its WithoutOverlapping locks would keep the job from finishing its steps.
         $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
         $this->dispatcher->locks?->releaseAbandoned();
-        // Only a job that continues after earlier steps gets this pipeline, which then runs its middleware.
+
+        // If a middleware skipped a job that has done half of its steps, Laravel would take the job for successful.
+        // This pipeline runs the middleware of such a job instead. It is null for all other jobs.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
         $result = JobOptions::inheriting(
             $this->inheritanceOfBatchJobs($command),
@@ -153,11 +175,11 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         return $this->dispatcher->dispatchNow($command, $handler);
     }
 
-    /** Returns what the jobs inherit that this one adds to a batch. See JobOptions::inheriting(). */
+    /** Returns the values to pass on to any jobs that $command adds to a batch. */
     private function inheritanceOfBatchJobs(object $command): array
     {
-        // This job starts a batch within a chain. The batch's jobs also carry the inheritance for the job that follows
-        // the batch, because the last of them dispatches it.
+        // In the chain [A, a batch, B], Laravel's ChainedBatch job starts the batch, and whichever job of the batch
+        // ends last dispatches B. Each job of the batch therefore also carries B's values, as `afterBatch`.
         if ($command instanceof ChainedBatch) {
             $inheritance = $this->job->inheritance();
 
@@ -205,8 +227,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {
+        // CHAIN_FIELD is where the payload keeps `afterBatch`; see inheritanceOfBatchJobs().
+        $afterBatch = isset($command->batchId) ? $this->job->payload()[JobOptions::CHAIN_FIELD] ?? [] : [];
         JobOptions::inheriting(
-            isset($command->batchId) ? $this->job->payload()[JobOptions::CHAIN_FIELD] ?? [] : [],
+            $afterBatch,
             fn() => parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments),
         );
         if (isset($command->batchId)) {

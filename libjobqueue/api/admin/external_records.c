@@ -3,14 +3,19 @@
  * Extends an erasure (the deletion of one person's data, erase.c) to the records that a framework
  * keeps outside the store, such as Laravel's failed_jobs table.
  *
- * Only the framework's adapter can delete those, through callbacks that it registers as the
- * "eraser". The adapter also stores a "notice", a text that says how to erase them. A process
- * without that eraser shows the notice, and saves the ids of the deleted jobs for a later erasure
- * that has it.
+ * Only the framework's adapter can delete those records, through callbacks that it registers as the
+ * "eraser". The standalone command has no eraser, so an erasure can take two runs:
  *
- * Both are store-wide keys that start with the byte JOBQ__KEY_EXTERNAL_RECORDS. The key "FRAMEWORK"
- * holds the notice. An empty key "FRAMEWORK/ID" marks an id as "pending": the job is erased, but
- * the framework's records of it are not.
+ * 1. `jobqueue forget` deletes the jobs and saves their ids as "pending". It prints the "notice"
+ *    that the adapter has stored earlier, which tells the operator how to erase the rest.
+ * 2. The operator repeats the erasure through the framework. The jobs can no longer be found, so
+ *    the eraser is given the pending ids.
+ *
+ * The data is in the store-wide key-value map, which is addressed as JOBQ__INDEX_QUEUE. Each key
+ * starts with the byte JOBQ__KEY_EXTERNAL_RECORDS, followed by:
+ *
+ *   FRAMEWORK      for the notice
+ *   FRAMEWORK/ID   for a pending id; the value is empty
  */
 #include "api/admin/external_records.h"
 
@@ -41,6 +46,7 @@ static void write_notice(jobq__txn *txn, void *user_data)
 int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice)
 {
     jobq_kv item = {0};
+    jobq_slice stored;
     jobq__txn txn;
     int rc;
 
@@ -50,8 +56,12 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
         jobq__encode_text(jobq__txn_encoder(&txn), notice);
         item.value = jobq__txn_sealed(&txn);
     }
-    if (!jobq__slice_equal(jobq__txn_get(&txn, item.key), item.value) && !txn.error)
-        jobq__txn_fail(&txn, jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_notice, &item));
+    stored = jobq__txn_get(&txn, item.key);
+    if (txn.error == 0 && !jobq__slice_equal(stored, item.value)) {
+        const int write_rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_notice, &item);
+
+        jobq__txn_fail(&txn, write_rc); /* has no effect on success */
+    }
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
@@ -62,9 +72,10 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
 static bool can_erase(const jobq__action_run *run)
 {
     const jobq_filter *filter = &run->selection.filter;
+    const bool has_unsupported_condition =
+        filter->older_than_ms || filter->newer_than_ms || filter->worker || filter->larger_than;
 
-    return run->queue->eraser.erase && !filter->older_than_ms && !filter->newer_than_ms &&
-           !filter->worker && !filter->larger_than;
+    return run->queue->eraser.erase && !has_unsupported_condition;
 }
 
 /* ---- pending ids ----------------------------------------------------------------------------- */
@@ -88,7 +99,7 @@ static void write_pending(jobq__txn *txn, void *user_data)
 {
     const pending_change *change = user_data;
 
-    for (size_t i = 0; i < change->count && i < IDS_PER_COMMIT; i++) {
+    for (size_t i = 0; i < change->count; i++) {
         const jobq_slice key = pending_key(txn, change->framework, change->ids[i]);
 
         if (change->are_pending)
@@ -103,8 +114,11 @@ static int set_pending(jobq__action_run *run, jobq_slice framework, const jobq__
 {
     int rc = 0;
 
-    for (size_t i = 0; i < jobs->count && rc == 0 && !run->action->dry_run; i += IDS_PER_COMMIT) {
-        pending_change change = {framework, jobs->ids + i, jobs->count - i, are_pending};
+    if (run->action->dry_run)
+        return 0;
+    for (size_t i = 0; i < jobs->count && rc == 0; i += IDS_PER_COMMIT) {
+        const size_t count = (size_t)jobq__min((int64_t)(jobs->count - i), IDS_PER_COMMIT);
+        pending_change change = {framework, jobs->ids + i, count, are_pending};
 
         rc = jobq__txn_run(run->queue->store, JOBQ__INDEX_QUEUE, write_pending, &change);
     }
@@ -138,33 +152,37 @@ static int read_pending(jobq__store *store, jobq_slice framework, jobq__id_set *
 typedef struct {
     jobq__action_run *run;
     const jobq__id_set *erased_jobs;
-} notice_report;
+} erasure_context;
 
-/* Called for each of the keys above. If it is the notice of a framework whose eraser was not
- * called, this tells the operator, and marks the erased jobs as pending for that framework. */
+/* Visits one stored key. If a framework has a notice but its eraser was not called, this reports
+ * the erasure as incomplete, and marks the erased jobs as pending for that framework. */
 static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item)
 {
-    const notice_report *report = context;
-    jobq__action_run *run = report->run;
+    const erasure_context *erasure = context;
+    jobq__action_run *run = erasure->run;
     const jobq_slice framework = jobq__slice((const char *)item.key.p + 1, item.key.n - 1);
+    const bool has_eraser =
+        jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework));
     jobq__decoder in = jobq__record_open(item.value);
     const char *notice = jobq__decode_text(&in);
 
     (void)queue;
     if (!notice) /* a pending id */
         return 0;
-    if (!jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework)))
-        jobq__action_skip(run, "%s", notice);
-    else if (!can_erase(run))
+    if (has_eraser && can_erase(run))
+        return 0; /* call_eraser has handled this framework */
+
+    if (has_eraser)
         jobq__action_skip(run,
                           "the framework's failed jobs cannot be selected by age, worker or size");
     else
-        return 0; /* call_eraser has handled this framework */
-    return set_pending(run, framework, report->erased_jobs, /* are_pending */ true);
+        jobq__action_skip(run, "%s", notice);
+    return set_pending(run, framework, erasure->erased_jobs, /* are_pending */ true);
 }
 
-/* Passes the ids of the erased jobs, and those pending from earlier erasures, to the eraser. They
- * are all pending afterwards if it reports a problem, and otherwise none is. */
+/* Passes the ids of the erased jobs, and those pending from earlier erasures, to the eraser. If
+ * the eraser reports a problem, all these ids are saved for the next attempt. If it succeeds, the
+ * pending ids are deleted. */
 static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
@@ -195,13 +213,15 @@ int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *eras
     if (rc < 0)
         return rc;
     return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&kind, 1),
-                          postpone_unless_handled, &(notice_report){run, erased_jobs});
+                          postpone_unless_handled, &(erasure_context){run, erased_jobs});
 }
 
 /* ---- jobs marked for an eraser --------------------------------------------------------------- */
 
-/* An adapter marks the jobs that need its eraser, such as those that hold a lock, by storing the
- * framework's name with them (JOBQ__CONTEXT_ERASER). */
+/* Some jobs cannot be erased without their framework. A Laravel job, for example, may hold a cache
+ * lock, or contain the later jobs of its chain, which only the callback `list_embedded` can decode.
+ * The adapter pushes such a job with the framework's name in JOBQ__CONTEXT_ERASER. Returns whether
+ * the job names the registered eraser, and that eraser is usable. */
 bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
@@ -211,9 +231,7 @@ bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
                              jobq__slice_text(eraser->framework));
 }
 
-/* Whether the eraser has to clean up after the job's deletion, for example by releasing its locks.
- * A dead job's `failed` callback has done that, unless the erasure deleted the callback before it
- * could run (`jobs_without_hook`). */
+/* Whether jobq__eraser_notify must follow the job's deletion, for example to release its locks. */
 bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
 {
     const jobq_record *record = job->record;
@@ -221,6 +239,8 @@ bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
     if (run->action->dry_run || !run->queue->eraser.job_deleted ||
         !jobq__eraser_handles_job(run, job))
         return false;
+    /* A dead job's `failed` callback (its hook) has already cleaned up, unless this erasure deleted
+     * the callback before it could run. */
     return record->state != JOBQ_DEAD || jobq__id_set_has(&run->jobs_without_hook, record->id);
 }
 

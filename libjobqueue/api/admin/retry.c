@@ -12,9 +12,8 @@
  * The id of a flow (a chain, batch or graph) stands for its dead jobs. A retry by filter may have a
  * time budget, after which it returns a cursor for the next call (action_run.h).
  *
- * A "fresh" retry also discards the job's stored steps, so that its handler starts from the
- * beginning. A step may have an "undo", a function that compensates it, whose record must survive
- * that. An "ancestor" of a child job is the job that started it, or that job's ancestor.
+ * Two kinds of jobs need extra work in step 3: child jobs, which another job has started and waits
+ * for (refuse_if_ancestor_is_dead), and jobs that restart with --fresh (retry_keeping_undos).
  */
 #include "api/admin/retry.h"
 
@@ -37,13 +36,11 @@ enum { MAX_UNGROUPED = 50000 };
 typedef struct {
     int64_t enqueued_at_ms, sequence; /* the latter orders the pushes of one millisecond */
     const char *id;
-    /* For a child job, an ancestor that must be retried too, but whose unique key may be taken.
-     * NULL = none. */
-    const char *keyed_ancestor;
-    int *result_out; /* receives the final `result`; may be NULL */
-    int result;      /* 0, or the code with which the check or the store has refused the job */
+    const char *required_ancestor; /* the id of a job whose retry must succeed first, or NULL */
+    int *result_out;               /* receives the final `result`; may be NULL */
+    int result; /* 0, or the code with which the check or the store has refused the job */
     uint8_t state;
-    bool keeps_undos; /* the retry is fresh, and the job has undos */
+    bool keeps_undos; /* the job needs retry_keeping_undos */
 } candidate;
 
 typedef struct {
@@ -97,19 +94,19 @@ static int make_checked_candidate(retry_state *retrier, const jobq_info *job, ca
     }
     out->keeps_undos = retrier->checker.keeps_undos;
     if (*retrier->checker.keyed_ancestor && !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
-        out->keyed_ancestor = retrier->checker.keyed_ancestor;
+        out->required_ancestor = retrier->checker.keyed_ancestor;
     return out->result;
 }
 
 static int append_candidate(candidate_list *list, candidate item)
 {
-    const char *ancestor = item.keyed_ancestor;
+    const char *ancestor = item.required_ancestor;
 
     item.id = jobq__arena_copy(&list->ids, item.id, strlen(item.id));
     if (ancestor)
-        item.keyed_ancestor = jobq__arena_copy(&list->ids, ancestor, strlen(ancestor));
+        item.required_ancestor = jobq__arena_copy(&list->ids, ancestor, strlen(ancestor));
     jobq__buf_add(&list->items, &item, sizeof(item));
-    if (!item.id || (ancestor && !item.keyed_ancestor) || list->items.failed)
+    if (!item.id || (ancestor && !item.required_ancestor) || list->items.failed)
         return jobq__error_nomem();
     list->count++;
     return 0;
@@ -168,89 +165,72 @@ static bool is_refusal(int result)
     return result < 0 && result != JOBQ_ENOTFOUND;
 }
 
-/* Refuses a child job whose ancestor is still dead. The ancestor was pushed earlier, so the store
- * has already retried or refused it. */
+/* A child job runs only while its parent waits for it. Suppose that both are dead, and this command
+ * retries both. The store may still refuse the parent, or a further ancestor, because another job
+ * has taken its unique key. The child must then be refused too. The ancestor was pushed earlier, so
+ * its retry has already been attempted. */
 static int refuse_if_ancestor_is_dead(retry_state *retrier, candidate *job)
 {
     char message[JOBQ_SKIP_REASON_SIZE];
     jobq_batch found = {0};
     const int rc = jobq__store_find(retrier->run->queue->store, jobq__slice(NULL, 0),
-                                    jobq__slice_text(job->keyed_ancestor), &found);
+                                    jobq__slice_text(job->required_ancestor), &found);
 
     if (rc == 0 && found.first && found.first->state == JOBQ_DEAD) {
         job->result = JOBQ_EINVAL;
         jobq__format(message, sizeof(message),
                      "cannot retry job \"%s\" without its ancestor \"%s\"; retry that job", job->id,
-                     job->keyed_ancestor);
+                     job->required_ancestor);
         jobq__action_explain_skip(retrier->run, message);
     }
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(retrier->run->queue, rc);
 }
 
-/* Whether `job` can join the store call that begins with `first`. A job with `keyed_ancestor`
- * begins a new call, so that its ancestor's result is known. One with `keeps_undos` goes alone. */
-static bool shares_batch(const candidate *first, const candidate *job)
+/* Returns how many of the `count` jobs, at least one, can share the next store call. A job with a
+ * required ancestor begins a new call, so that the ancestor's result is known by then. */
+static size_t next_batch_size(const candidate *jobs, size_t count)
 {
-    return job == first || (job->state == first->state && !job->keyed_ancestor &&
-                            !job->keeps_undos && !first->keeps_undos);
+    size_t n = 1;
+
+    if (jobs[0].keeps_undos)
+        return 1;
+    for (; n < count && n < JOBQ__ACTION_BATCH; n++)
+        if (jobs[n].state != jobs[0].state || jobs[n].required_ancestor || jobs[n].keeps_undos)
+            break;
+    return n;
 }
 
-/* Makes the store call. With `keeps_undos` there is one job, whose steps are discarded here,
- * because the store's own fresh retry would also delete their undos. A dry run first ensures that
- * the store will accept the job. */
-static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps_undos)
+/* A fresh retry discards the saved results of a job's steps, so that its handler starts over. The
+ * store would also delete the records of the "undos", the functions that reverse those steps, which
+ * must survive. This function therefore discards the steps of the one job in `update` itself, and
+ * then makes an ordinary retry. A dry run first ensures that the store will accept the job. */
+static int retry_keeping_undos(jobq__store *store, jobq_update_params update)
 {
     jobq_update_params dry_run = update;
     int rc;
 
-    if (keeps_undos && update.count > 0 && !update.dry_run) {
-        dry_run.dry_run = true;
-        rc = jobq__store_update_jobs(store, &dry_run);
-        if (rc < 0 || *update.results < 0)
-            return rc;
-        rc = jobq__steps_discard(store, update.ids->p, NULL, /* dry_run */ false);
-        if (rc < 0)
-            return rc;
-        update.fresh = false;
-    }
+    dry_run.dry_run = true;
+    rc = jobq__store_update_jobs(store, &dry_run);
+    if (rc < 0 || update.results[0] < 0)
+        return rc;
+    rc = jobq__steps_discard(store, update.ids[0].p, NULL, /* dry_run */ false);
+    if (rc < 0)
+        return rc;
+    update.fresh = false;
     return jobq__store_update_jobs(store, &update);
 }
 
-/* Retries as many of the `count` jobs as fit into one store call, and sets and counts their
- * results. Returns how many it has handled, including refused ones, or an error code. */
-static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
+/* Sets the final result of each job, and counts it as retried or skipped. `store_results` has an
+ * element only for the jobs that passed the check, because the others were not sent. */
+static int record_results(retry_state *retrier, candidate *jobs, size_t count,
+                          const int *store_results)
 {
-    jobq_slice ids[JOBQ__ACTION_BATCH];
-    int results[JOBQ__ACTION_BATCH];
-    jobq_update_params update = {.action = jobs->state == JOBQ_DEAD ? JOBQ_UPDATE_RETRY
-                                                                    : JOBQ_UPDATE_RUN_NOW,
-                                 .dry_run = retrier->checker.flags & JOBQ_RETRY_DRY_RUN,
-                                 .fresh = retrier->checker.flags & JOBQ_RETRY_FRESH,
-                                 .ids = ids,
-                                 .fences = retrier->fence,
-                                 .edit = retrier->edit,
-                                 .results = results};
     int64_t affected = 0;
-    size_t n = 0;
-    int rc;
 
-    if (jobs->keyed_ancestor) {
-        rc = refuse_if_ancestor_is_dead(retrier, jobs);
-        if (rc < 0)
-            return rc;
-    }
-
-    for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
-        if (jobs[n].result == 0)
-            ids[update.count++] = jobq__slice_text(jobs[n].id);
-    rc = update_jobs(retrier->run->queue->store, update, jobs->keeps_undos);
-    if (rc < 0)
-        return jobq__count_if_failed(retrier->run->queue, rc);
-
-    for (candidate *job = jobs; job < jobs + n; job++) {
-        if (job->result == 0) { /* it has passed the check, and was sent to the store */
-            job->result = *update.results++;
+    for (candidate *job = jobs; job < jobs + count; job++) {
+        if (job->result == 0) {
+            job->result = *store_results++;
             if (is_refusal(job->result))
                 report_store_refusal(retrier, job);
         }
@@ -259,7 +239,45 @@ static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
         if (job->result_out)
             *job->result_out = job->result;
     }
-    rc = jobq__action_count(retrier->run, affected);
+    return jobq__action_count(retrier->run, affected);
+}
+
+/* Retries as many of the `count` jobs as fit into one store call, and sets and counts their
+ * results. Returns how many it has handled, including refused ones, or an error code. */
+static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
+{
+    jobq_queue *queue = retrier->run->queue;
+    candidate *first = &jobs[0];
+    const size_t n = next_batch_size(jobs, count);
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    int results[JOBQ__ACTION_BATCH];
+    jobq_update_params update = {.action = first->state == JOBQ_DEAD ? JOBQ_UPDATE_RETRY
+                                                                     : JOBQ_UPDATE_RUN_NOW,
+                                 .dry_run = retrier->checker.flags & JOBQ_RETRY_DRY_RUN,
+                                 .fresh = retrier->checker.flags & JOBQ_RETRY_FRESH,
+                                 .ids = ids,
+                                 .fences = retrier->fence,
+                                 .edit = retrier->edit,
+                                 .results = results};
+    int rc;
+
+    if (first->required_ancestor) {
+        rc = refuse_if_ancestor_is_dead(retrier, first);
+        if (rc < 0)
+            return rc;
+    }
+
+    for (size_t i = 0; i < n; i++)
+        if (jobs[i].result == 0)
+            ids[update.count++] = jobq__slice_text(jobs[i].id);
+    if (first->keeps_undos && update.count > 0 && !update.dry_run)
+        rc = retry_keeping_undos(queue->store, update);
+    else
+        rc = jobq__store_update_jobs(queue->store, &update);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+
+    rc = record_results(retrier, jobs, n, results);
     return rc < 0 ? rc : (int)n;
 }
 
@@ -291,7 +309,6 @@ typedef struct {
     unsigned states;
     retry_target *targets; /* sorted by id, and then by their position in the caller's list */
     size_t count;
-    int flow_refusal; /* JOBQ_EINVAL if a job of the current flow was skipped, or 0 */
 } id_retry;
 
 static int compare_ids(const void *a, const void *b)
@@ -340,10 +357,16 @@ static int add_by_id(id_retry *call, candidate_list *list, jobq_slice id, unsign
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
 }
 
-/* Retries a page of a flow's dead jobs. The pages are in the order of the members. */
+typedef struct {
+    id_retry *call;
+    bool has_skipped_job;
+} flow_retry;
+
+/* Retries a page of a flow's dead jobs. The pages follow the order of the jobs in the flow. */
 static int retry_members(void *context, jobq_update_params *page)
 {
-    id_retry *call = context;
+    flow_retry *flow = context;
+    id_retry *call = flow->call;
     candidate_list list = {0};
     int rc = 0;
 
@@ -353,22 +376,22 @@ static int retry_members(void *context, jobq_update_params *page)
     clear_candidates(&list);
     for (size_t i = 0; i < page->count && rc == 0; i++)
         if (is_refusal(page->results[i]))
-            call->flow_refusal = JOBQ_EINVAL;
+            flow->has_skipped_job = true;
     return rc;
 }
 
-/* Retries a flow's dead jobs. Its result is JOBQ_EINVAL if one was skipped, and JOBQ_ENOTFOUND if
- * it had none. */
-static int retry_flow(id_retry *call, const retry_target *flow)
+static int retry_flow(id_retry *call, const retry_target *target)
 {
     const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
                                        .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
-    int64_t affected;
+    flow_retry flow = {.call = call};
+    const int64_t affected = jobq__flow_update(
+        call->retrier.run->queue, jobq__slice_text(target->id), update, retry_members, &flow);
 
-    call->flow_refusal = 0;
-    affected = jobq__flow_update(call->retrier.run->queue, jobq__slice_text(flow->id), update,
-                                 retry_members, call);
-    *flow->result = affected == 0 && !call->flow_refusal ? JOBQ_ENOTFOUND : call->flow_refusal;
+    if (flow.has_skipped_job)
+        *target->result = JOBQ_EINVAL;
+    else
+        *target->result = affected == 0 ? JOBQ_ENOTFOUND : 0;
     return affected < 0 ? (int)affected : 0;
 }
 
@@ -378,8 +401,8 @@ static int retry_targets(id_retry *call)
     candidate_list list = {0};
     int rc = 0;
 
-    /* A delayed job that was pushed in an application's transaction may not be stored as a job
-     * yet. */
+    /* A delayed job that was pushed in an application's transaction may still be only a
+     * message for the workers (a deferred push). Turn such messages into jobs first. */
     if (call->states & JOBQ__ONLY_DELAYED)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
     qsort(call->targets, call->count, sizeof(retry_target), compare_targets);
@@ -475,6 +498,7 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
     return item.result < 0 ? jobq__error_set(JOBQ_EUNSUPPORTED, "%s", action.skip_reason) : 0;
 }
 
+/* Finds out why a job was not retried, by repeating the retry as a dry run. */
 void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE])
 {
     jobq_action action = {.ids = &id, .id_count = 1};
@@ -491,9 +515,11 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
 /* ---- by filter ------------------------------------------------------------------------------- */
 
 /* Jobs with a group must be retried in push order, but the stores do not list them in that order.
- * Only a call that has read all matching jobs can therefore retry them. If the time budget divides
- * the first scan among several calls, that scan retries only the jobs without a group, and
- * PHASE_GROUPS follows. */
+ * Only a call that has read all matching jobs can therefore retry them.
+ *
+ * Suppose that the time budget divides the scan among three calls. Those calls retry only the jobs
+ * without a group. From the fourth on, each call reads all matches regardless of the budget, sorts
+ * the jobs with a group, and continues after the last one that the previous call has handled. */
 enum {
     PHASE_SCANNING,             /* the first scan */
     PHASE_SCANNING_PAST_GROUPS, /* the same, once it has passed over a job with a group */
@@ -504,8 +530,10 @@ typedef struct {
     retry_state retrier;
     candidate_list grouped, ungrouped;
     int64_t phase;
-    candidate last;                     /* in PHASE_GROUPS, the last job of the previous call */
-    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* the scan's cursor; in PHASE_GROUPS, the id of `last` */
+    char scan_cursor[JOBQ_SCAN_CURSOR_SIZE]; /* of the first scan; "" at its start and end */
+    /* In PHASE_GROUPS, the sort key of the last job that was handled: */
+    int64_t last_enqueued_at_ms, last_sequence;
+    char last_id[JOBQ_SCAN_CURSOR_SIZE];
 } filter_retry;
 
 /* Whether the filter also selects this dead job, the parent of a child job. The parent does not
@@ -542,9 +570,9 @@ static int collect_or_retry(void *context, const jobq_info *job)
     if (rc < 0)
         return rc;
     /* A child job that must follow its ancestor joins the grouped jobs, which are retried last. If
-     * the scan takes several calls, such a child is left to its parent, which retries it when it
-     * runs. */
-    if (item.keyed_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
+     * the scan takes several calls, this command does not retry such a child. The retried parent
+     * does so when it runs. */
+    if (item.required_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
         return append_candidate(&call->grouped, item);
     rc = append_candidate(&call->ungrouped, item);
     if (rc == 0 && call->ungrouped.count == limit)
@@ -556,16 +584,18 @@ static int collect_or_retry(void *context, const jobq_info *job)
 static int add_remaining_grouped(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
+    const candidate last = {call->last_enqueued_at_ms, call->last_sequence, .id = call->last_id};
     const candidate item = candidate_of(job->record);
 
-    if (!jobq_info_text(job, JOBQ_INFO_GROUP, NULL) || compare_push_order(&item, &call->last) <= 0)
+    if (!jobq_info_text(job, JOBQ_INFO_GROUP, NULL) || compare_push_order(&item, &last) <= 0)
         return 0;
     return add_candidate(&call->retrier, &call->grouped, job, NULL);
 }
 
-/* Retries the grouped jobs in push order. If the time budget ends this early, the next call must
- * read them all again. To keep that below half of the total time, this continues for at least as
- * long as reading them took. Returns 1 if jobs remain, 0 or an error code. */
+/* Retries the grouped jobs in push order. Returns 1 if jobs remain, 0 or an error code.
+ *
+ * Reading the jobs may have used up the time budget, and the next call must read them all again. To
+ * make progress, a call that has read for 3 seconds also retries for at least 3 seconds. */
 static int retry_grouped(filter_retry *call)
 {
     const jobq__action_run *run = call->retrier.run;
@@ -575,49 +605,79 @@ static int retry_grouped(filter_retry *call)
 
     call->phase = PHASE_GROUPS;
     for (size_t done = 0; done < call->grouped.count;) {
-        const int rc = retry_batch(&call->retrier, jobs + done, call->grouped.count - done);
+        const int handled = retry_batch(&call->retrier, jobs + done, call->grouped.count - done);
 
-        if (rc < 0)
-            return rc;
-        done += (size_t)rc;
-        call->last = jobs[done - 1];
-        jobq__format(call->cursor, sizeof(call->cursor), "%s", call->last.id);
+        if (handled < 0)
+            return handled;
+        done += (size_t)handled;
+        call->last_enqueued_at_ms = jobs[done - 1].enqueued_at_ms;
+        call->last_sequence = jobs[done - 1].sequence;
+        jobq__format(call->last_id, sizeof(call->last_id), "%s", jobs[done - 1].id);
         if (jobq__action_is_out_of_time(run) && jobq__clock_mono_ms() >= earliest_end_ms)
             return done < call->grouped.count;
     }
     return 0;
 }
 
-/* Continues the current phase. Returns 0 at the end, 1 if another call must follow, or an error
- * code. */
-static int continue_retry(filter_retry *call)
+/* The next two functions return 0 at the end, 1 if another call must follow, or an error code. */
+static int continue_groups(filter_retry *call)
 {
     jobq__action_run *run = call->retrier.run;
-    char start[JOBQ_SCAN_CURSOR_SIZE] = "";
-    int rc;
+    char from_start[JOBQ_SCAN_CURSOR_SIZE] = "";
+    const int rc = jobq__action_scan(run, &run->selection, /* has_budget */ false, from_start,
+                                     add_remaining_grouped, call);
 
-    if (call->phase == PHASE_GROUPS) {
-        call->last.id = call->cursor;
-        rc = jobq__action_scan(run, &run->selection, /* has_budget */ false, start,
-                               add_remaining_grouped, call);
-        return rc < 0 ? rc : retry_grouped(call);
-    }
+    return rc < 0 ? rc : retry_grouped(call);
+}
 
-    rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor,
-                           collect_or_retry, call);
+static int continue_first_scan(filter_retry *call)
+{
+    jobq__action_run *run = call->retrier.run;
+    const bool is_first_call = run->action->after == NULL;
+    int rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->scan_cursor,
+                               collect_or_retry, call);
+    const bool is_scan_complete = call->scan_cursor[0] == '\0';
+
     if (rc < 0)
         return rc;
-
     rc = retry_candidates(&call->retrier, &call->ungrouped);
     if (rc < 0)
         return rc;
-    if (!run->action->after && !*call->cursor) /* this call has read the whole selection */
+    if (is_first_call && is_scan_complete)
         return retry_grouped(call);
+
     if (call->grouped.count > 0)
         call->phase = PHASE_SCANNING_PAST_GROUPS;
-    if (!*call->cursor && call->phase == PHASE_SCANNING_PAST_GROUPS)
+    if (is_scan_complete && call->phase == PHASE_SCANNING_PAST_GROUPS) {
         call->phase = PHASE_GROUPS;
-    return *call->cursor || call->phase == PHASE_GROUPS;
+        return 1;
+    }
+    return is_scan_complete ? 0 : 1;
+}
+
+/* Restores the position at which the previous call stopped, continues, and saves the new position
+ * if work remains. A position has three numbers and the string that its phase needs. */
+static int continue_retry(filter_retry *call)
+{
+    jobq__action_run *run = call->retrier.run;
+    int64_t *const numbers[] = {&call->phase, &call->last_enqueued_at_ms, &call->last_sequence};
+    char string[JOBQ_SCAN_CURSOR_SIZE] = "";
+    int rc = jobq__action_restore(run, numbers, JOBQ_ARRAY_LENGTH(numbers), string);
+
+    if (rc < 0)
+        return rc;
+    if (call->phase == PHASE_GROUPS) {
+        memcpy(call->last_id, string, sizeof(string));
+        rc = continue_groups(call);
+    } else {
+        memcpy(call->scan_cursor, string, sizeof(string));
+        rc = continue_first_scan(call);
+    }
+    if (rc <= 0)
+        return rc;
+    jobq__action_save(run, numbers, JOBQ_ARRAY_LENGTH(numbers),
+                      call->phase == PHASE_GROUPS ? call->last_id : call->scan_cursor);
+    return 0;
 }
 
 int jobq__retry_matches(jobq__action_run *run)
@@ -625,16 +685,12 @@ int jobq__retry_matches(jobq__action_run *run)
     filter_retry call = {.retrier = {.run = run,
                                      .checker = {run->queue, jobq__retry_flags(run->action),
                                                  filter_selects_parent, .context = run}}};
-    int64_t *const position[] = {&call.phase, &call.last.enqueued_at_ms, &call.last.sequence};
-    int rc = jobq__action_restore(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
+    const int rc = continue_retry(&call);
 
-    rc = rc < 0 ? rc : continue_retry(&call);
-    if (rc > 0)
-        jobq__action_save(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
     /* `conflict_id` is reported only if unique keys were the only cause of skipping. */
     if (call.retrier.conflicts < run->action->skipped)
         run->action->conflict_id[0] = '\0';
     clear_candidates(&call.grouped);
     clear_candidates(&call.ungrouped);
-    return rc < 0 ? rc : 0;
+    return rc;
 }

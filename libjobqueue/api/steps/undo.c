@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out whether a run undoes its job, and how such a job ends (doc/internals/steps.md).
+ * Decides at the start of a job's run whether the job is being rolled back, and at the end whether
+ * it must fail because of its undos (doc/internals/steps.md).
  *
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
  * not repeat it. An undo is a function that reverses a step when its job gives up, like a
@@ -11,9 +12,9 @@
  * calls the undo. After the last undo, the job becomes dead with its original error. If an undo
  * fails for good, the reason is undo_failed instead.
  *
- * job->undo_run is set during those runs. A "fence" is the number of a run, and
- * jobq__job_retry_fence is that of the last run before a manual retry. Comparing fences thus tells
- * whether the request came before that retry.
+ * For example, a job completes the steps "reserve" and "charge", and then fails for good. The next
+ * run undoes "charge". The run after that undoes "reserve", and makes the job dead. job->undo_run
+ * is set during these two runs.
  */
 #include "api/steps/undo.h"
 
@@ -34,8 +35,9 @@ static int discard_undone_steps(jobq_job *job, const jobq__undos *undos)
     return rc < 0 ? rc : jobq__steps_load(job);
 }
 
-/* Sets job->undo_run for a job that has a request. If the job was completely undone and has been
- * retried since, it starts afresh instead. */
+/* Sets job->undo_run for a job that has a request. If the job was completely undone and an
+ * operator has retried it since, it starts afresh instead. A fence is the serial number of a run,
+ * and the retry fence is the number of the last run before the operator's retry. */
 static int apply_undo_request(jobq_job *job)
 {
     jobq__undos undos;
@@ -62,19 +64,23 @@ int jobq__undo_load(jobq_job *job)
     if (rc == 0 && jobq__steps_get(job, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY)).p) {
         rc = apply_undo_request(job);
         if (rc < 0)
-            job->steps = NULL; /* no step may continue the job by mistake */
+            job->steps = NULL; /* or the next call would take this for an ordinary run */
     }
     return rc;
 }
 
-/* Loads the steps, unless the job has no stored data ("attachments") or is not running. Returns 1
- * if job->steps is set, 0 if there is nothing to load, or an error code. */
+/* Loads the steps of a running job, if it may have any. Returns 1 if job->steps is set, 0 if there
+ * is nothing to load, or an error code. */
 static int load_if_stored(jobq_job *job)
 {
     int rc;
 
     jobq__error_clear();
-    if (!job || !job->ops || (!job->steps && (job->settled || !job->policy.has_attachments)))
+    if (!job || !job->ops) /* an event listener's read-only copy has no `ops` */
+        return 0;
+    if (job->steps)
+        return 1;
+    if (job->settled || !jobq_job_may_have_steps(job))
         return 0;
     rc = jobq__undo_load(job);
     return rc < 0 ? rc : 1;
@@ -82,6 +88,7 @@ static int load_if_stored(jobq_job *job)
 
 /* ---- ending the job -------------------------------------------------------------------------- */
 
+/* Ends a job that has no undo left, with the error for which it gave up. */
 void jobq__undo_finish(jobq_job *job)
 {
     const jobq__undo_request *request = &job->undo_run->undos.request;
@@ -115,6 +122,7 @@ static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
     jobq__job_force_failure(job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_UNDO_FAILED, error);
 }
 
+/* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
 void jobq__undo_refuse(jobq_job *job, const char *cause)
 {
     const jobq__stored_step *next = &job->undo_run->undos.next;
@@ -123,6 +131,8 @@ void jobq__undo_refuse(jobq_job *job, const char *cause)
                     (jobq__job_error){.message = jobq__slice_text(cause)});
 }
 
+/* Called when an undo has succeeded or failed for good. A run performs only one undo, so the job is
+ * suspended without a delay. Unless it is made dead here, it then runs again at once. */
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out)
 {
     const jobq__step_record *record = &undo->record;
@@ -151,8 +161,9 @@ static bool has_run_ended(const jobq_job *job)
     return job->suspended || job->must_fail || job->settled;
 }
 
-/* For a framework that must not report a failure before the undos have run. If some are pending,
- * this gives up the job, ends the run and returns 1. Otherwise it returns 0 or an error code. */
+/* An adapter calls this before its framework reports a job as failed, because the undos must run
+ * first. If undos are pending, this gives up the job, ends the run and returns 1. Otherwise it
+ * returns 0 or an error code. */
 int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 {
     jobq__undos undos;
@@ -171,6 +182,7 @@ int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
     return 1;
 }
 
+/* Steps are kept in attachments, the key-value pairs that are stored with a job. */
 bool jobq_job_may_have_steps(const jobq_job *job)
 {
     return job && job->policy.has_attachments;
@@ -183,33 +195,37 @@ int jobq_job_is_undoing(jobq_job *job)
     return has_steps <= 0 ? has_steps : job->undo_run != NULL;
 }
 
-/* Handles a handler that has returned without beginning a step or running an undo. The job fails if
- * undos are pending, because the handler no longer reaches them. If it is being undone and none is
- * left, it ends with its original error. */
+/* Called if the handler has returned without beginning a step or running an undo. Pending undos can
+ * then never run, for example because a deployment has removed their steps, so the job fails. If
+ * the job is being undone and has no pending undo, it ends with its original error. */
 static int handle_return_without_steps(jobq_job *job)
 {
-    const struct jobq__undo_run *run = job->undo_run;
+    const struct jobq__undo_run *undo_run = job->undo_run;
     char message[JOBQ__UNDO_MESSAGE_SIZE];
     jobq__undos undos;
     const int rc = jobq__steps_undos(job, &undos);
 
     if (rc < 0)
         return rc;
-    if (run && run->skipped_step) {
+    if (undo_run && undo_run->skipped_step) {
         jobq__format(message, sizeof(message),
                      "the handler first reached step \"%s\", which has no stored outcome; leave "
                      "that step out while the job is being undone, and retry the job",
-                     run->skipped_step);
+                     undo_run->skipped_step);
         jobq__undo_refuse(job, message);
     } else if (undos.pending > 0) {
         jobq__undos_explain_return(&undos, message, sizeof(message));
-        end_with_message(job, run ? JOBQ__REASON_UNDO_FAILED : JOBQ__REASON_NOT_RETRYABLE, message);
-    } else if (run) {
+        end_with_message(job, undo_run ? JOBQ__REASON_UNDO_FAILED : JOBQ__REASON_NOT_RETRYABLE,
+                         message);
+    } else if (undo_run) {
         jobq__undo_finish(job);
     }
     return 0;
 }
 
+/* Fails the job if an earlier run began a step with an undo, and this run has taken a path without
+ * that step. `verb` says what the handler has just done: "returned", or "committed" its steps,
+ * which drops their undos. Returns 1 if the job was failed, 0 if not, or an error code. */
 int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
 {
     char message[JOBQ__UNDO_MESSAGE_SIZE];
@@ -227,9 +243,9 @@ int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
     return 1;
 }
 
-/* Handles a handler that has returned from an ordinary run with steps. The job fails if it has
- * bypassed a step with a pending undo. If the handler has caught the failure of such a step, the
- * job runs again to undo that step. Returns a negative value on error. */
+/* Called if the handler has returned from an ordinary run with steps. A step whose exception the
+ * handler has caught may have done part of its work. If it has an undo, the job runs again to call
+ * that undo. Returns a negative value on error. */
 static int handle_return_after_steps(jobq_job *job)
 {
     const int rc = jobq__undo_fail_if_unreached(job, "returned");
@@ -260,7 +276,7 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
     if (job->forced_reason == JOBQ__REASON_NONE)
         return 0;
 
-    /* Forcing the failure has set this flag to stop the handler. The caller must now see a failed
+    /* jobq__job_force_failure sets this flag to stop the handler. The caller must now see a failed
      * job, and not a waiting one. */
     job->suspended = false;
     *end_out = (jobq_undo_end){.reason = jobq__reason_name(job->forced_reason),
@@ -269,6 +285,8 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
                                .trace = text_of(job->suspension_error.trace)};
     if (job->undo_run) {
         end_out->is_undone = job->forced_reason != JOBQ__REASON_UNDO_FAILED;
+        /* If the request is older than the last retry, the job has been dead before. Its framework
+         * must not report the failure a second time. */
         end_out->was_dead = job->undo_run->undos.request.fence <= jobq__job_retry_fence(job);
     }
     return 1;

@@ -7,8 +7,7 @@
  * The control version is a counter of pauses, restarts and cancel requests; a change ends the wait.
  *
  * A wait usually follows an exchange, the call that acknowledges and reserves jobs. If that found
- * the queues empty, the first poll is skipped. A worker with many queues passes a watch (watch.c)
- * instead of their names.
+ * the queues empty, the first poll is skipped.
  */
 #include <poll.h>
 
@@ -22,13 +21,13 @@ enum {
     CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
     EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
     RECENT_ACTIVITY_US = 100000,
-    POLL_AGAIN = 100 /* a result of sleep_until_poll, distinct from JOBQ_WAIT_* */
+    KEEP_WAITING = 100 /* a result that is distinct from JOBQ_WAIT_*, which all end the wait */
 };
 
 typedef struct {
     const jobq_wait *wait;
     int64_t due_in_ms; /* of the next delayed job, -1 = none */
-    int result;        /* JOBQ_WAIT_TIMEOUT if there is no reason to end the wait */
+    int result;        /* KEEP_WAITING, JOBQ_WAIT_JOBS or JOBQ_WAIT_CONTROL */
 } poll_state;
 
 static bool has_queues(const jobq_wait *wait)
@@ -36,8 +35,9 @@ static bool has_queues(const jobq_wait *wait)
     return wait->queue_count > 0 || wait->watch;
 }
 
-/* Polls the queues of a watch. The first query names no queue, and only reads the control version
- * and the next due time. The watch's own timer can make that time earlier. */
+/* A worker with many queues passes a "watch", which finds work without a lookup per queue
+ * (watch.c). The ordinary poll then names no queue, and only reads the control version and the next
+ * due time. If the watch knows of work that is due sooner (timer_ms), that time is used. */
 static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 {
     int rc = jobq__mysql_poll_queues(store, NULL, 0, found);
@@ -51,9 +51,10 @@ static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
     return rc;
 }
 
-/* Sets state->result if the wait should end. JOBQ_WAIT_JOBS covers all kinds of work: a job is
- * ready or due, limits, schedules or flows need processing (any_needs_round), or the particular job
- * that the caller waits for has finished. */
+/* Sets state->result if the wait should end. The result is JOBQ_WAIT_JOBS if:
+ * - a job is ready or due;
+ * - a queue has limits, schedules or batches that a worker must process (any_needs_round); or
+ * - the caller waits for one particular job, and that job has finished. */
 static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
@@ -64,8 +65,12 @@ static int poll_once(mysql_store *store, void *context)
     bool has_work = found.any_ready || found.any_needs_round;
 
     if (rc == 0 && !has_work && wait->job.p) {
-        rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(wait->job)), NULL);
-        has_work = rc == 0; /* no row: the awaited job has finished */
+        const int is_unfinished =
+            jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(wait->job)), NULL);
+
+        if (is_unfinished < 0)
+            return is_unfinished;
+        has_work = !is_unfinished;
     }
     if (rc < 0)
         return rc;
@@ -100,18 +105,21 @@ static bool found_no_more_work(const jobq_exchange *exchange)
 }
 
 /* Remembers in store->found_empty whether an exchange that returned `rc` left no work. `active`
- * says that it settled or reserved jobs. An idle check of the internal queues, which hold `failed`
- * callbacks, says nothing about the worker's other queues and is ignored. */
+ * says that it settled or reserved jobs. */
 void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
                                    bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
+    /* A worker also checks the internal queues that hold `failed` callbacks. Finding those empty
+     * must not overwrite what the previous exchange has found out about the ordinary queues. */
+    if (rc == 0 && !active && exchange->queue_count > 0 &&
+        jobq__queue_is_internal(exchange->queues[0]))
+        return;
     if (rc == 0 && active)
         store->last_active_us = now_us;
-    else if (rc == 0 && exchange->queue_count > 0 && jobq__queue_is_internal(exchange->queues[0]))
-        return;
-    store->found_empty.at_us = 0;
+
+    store->found_empty.at_us = 0; /* forget the previous result */
     if (rc < 0 || !found_no_more_work(exchange))
         return;
     store->found_empty.at_us = now_us;
@@ -141,39 +149,44 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *wait)
 /* ---- the wait -------------------------------------------------------------------------------- */
 
 /* Returns the monotonic time of the next poll, and lengthens the interval for the one after it. */
-static int64_t schedule_next_poll(mysql_store *store, const poll_state *state, int64_t deadline_us)
+static int64_t schedule_next_poll(mysql_store *store, const jobq_wait *wait, int64_t due_in_ms,
+                                  int64_t deadline_us)
 {
-    const jobq_wait *wait = state->wait;
     const int64_t max_ms =
         wait->control_version && wait->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : wait->poll_ms;
     int64_t sleep_ms = jobq__poll_backoff(&store->poll_interval_ms, max_ms), next_us;
 
-    if (state->due_in_ms > 0 && state->due_in_ms < sleep_ms)
-        sleep_ms = state->due_in_ms;
+    if (due_in_ms > 0 && due_in_ms < sleep_ms)
+        sleep_ms = due_in_ms;
     next_us = jobq__clock_mono_us() + sleep_ms * 1000;
     return next_us < deadline_us ? next_us : deadline_us;
 }
 
-/* Sleeps until the next poll, and returns POLL_AGAIN or the result of the wait. If this connection
- * settled or reserved a job within RECENT_ACTIVITY_US, the first sleep after an empty exchange ends
- * with JOBQ_WAIT_JOBS without a poll. The caller then tries to reserve jobs directly, which takes
- * one round trip instead of two if there are any. */
-static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t deadline_us,
-                            bool known_empty)
+/* Returns KEEP_WAITING when it is time for the next poll, or else the result of the wait. */
+static int sleep_until_poll(mysql_store *store, const jobq_wait *wait, int64_t due_in_ms,
+                            int64_t deadline_us)
 {
-    struct pollfd wakeup = {.fd = state->wait->wake_fd, .events = POLLIN};
-    const int64_t next_us = schedule_next_poll(store, state, deadline_us);
+    struct pollfd wakeup = {.fd = wait->wake_fd, .events = POLLIN};
+    const int64_t next_us = schedule_next_poll(store, wait, due_in_ms, deadline_us);
     const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
-    int64_t now_us;
 
     if (rc != 0)
         return rc < 0 ? jobq__error_wait_failed("mysql") : JOBQ_WAIT_WOKEN;
-    now_us = jobq__clock_mono_us();
-    if (now_us >= deadline_us)
-        return JOBQ_WAIT_TIMEOUT;
-    if (known_empty && now_us - store->last_active_us < RECENT_ACTIVITY_US)
+    return jobq__clock_mono_us() >= deadline_us ? JOBQ_WAIT_TIMEOUT : KEEP_WAITING;
+}
+
+/* Sleeps once. If this connection has handled a job very recently, more jobs are likely, so this
+ * then reports jobs without polling. The caller tries to reserve them, which takes one round trip
+ * instead of two if there are any. */
+static int sleep_after_empty_exchange(mysql_store *store, const jobq_wait *wait,
+                                      int64_t deadline_us)
+{
+    const int result = sleep_until_poll(store, wait, store->found_empty.due_in_ms, deadline_us);
+
+    if (result == KEEP_WAITING &&
+        jobq__clock_mono_us() - store->last_active_us < RECENT_ACTIVITY_US)
         return JOBQ_WAIT_JOBS;
-    return POLL_AGAIN;
+    return result;
 }
 
 int jobq__mysql_wait(void *handle, const jobq_wait *wait)
@@ -182,29 +195,28 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
     const int64_t timeout_ms =
         wait->timeout_ms < 0 || wait->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : wait->timeout_ms;
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
-    /* The last exchange reserved nothing although jobs were ready or due. A poll would report them
-     * again at once, so the wait sleeps first. */
+    /* The last exchange found jobs, but other connections had locked them. A poll would report the
+     * same jobs at once. To avoid a busy loop, the wait sleeps first and keeps backing off. */
     const bool contended = store->contended && has_queues(wait);
-    bool known_empty = !contended && is_known_empty(store, wait);
-    bool skip_poll = contended || known_empty;
+    int result = KEEP_WAITING;
 
-    for (;;) {
-        poll_state state = {.wait = wait,
-                            .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1,
-                            .result = JOBQ_WAIT_TIMEOUT};
-        int rc =
-            skip_poll ? 0 : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, poll_once, &state);
+    if (contended)
+        result = sleep_until_poll(store, wait, /* due_in_ms */ -1, deadline_us);
+    else if (is_known_empty(store, wait))
+        result = sleep_after_empty_exchange(store, wait, deadline_us);
+
+    while (result == KEEP_WAITING) {
+        poll_state state = {.wait = wait, .due_in_ms = -1, .result = KEEP_WAITING};
+        const int rc = jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, poll_once, &state);
 
         if (rc < 0)
             return rc;
-        if (state.result != JOBQ_WAIT_TIMEOUT) {
+        if (state.result != KEEP_WAITING) {
             if (!contended)
-                store->poll_interval_ms = 0;
+                store->poll_interval_ms = 0; /* restart the backoff */
             return state.result;
         }
-        rc = sleep_until_poll(store, &state, deadline_us, known_empty);
-        if (rc != POLL_AGAIN)
-            return rc;
-        skip_poll = known_empty = false;
+        result = sleep_until_poll(store, wait, state.due_in_ms, deadline_us);
     }
+    return result;
 }

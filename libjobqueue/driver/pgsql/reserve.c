@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes the jobs that an exchange, the call that acknowledges finished jobs and reserves new
- * ones, has returned (sql/functions/reserve.sql).
+ * Decodes the jobs that the server has reserved for a worker (sql/functions/reserve.sql). They are
+ * the result of an exchange, the call that acknowledges finished jobs and reserves new ones.
  *
- * It also moves the queues' marks to those jobs. A mark is the index position at which the next
- * scan starts, so that it skips deleted rows (scan_start.c). A queue has one mark per rank, the
- * sort key that encodes the priority. Rescued jobs, which were taken back from a dead worker, come
- * from another table and do not affect the marks.
+ * It also remembers where the server found them. Deleted rows stay in an index until vacuum runs,
+ * and a "full scan" from the beginning has to step over them all. Most scans therefore start at a
+ * "mark", the position of the last job taken (scan_start.c). A queue has one mark per rank. The
+ * rank encodes the priority, and lower ranks are scanned first.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -33,6 +33,13 @@ enum {
     COLUMN_DEDUP_MS,
     COLUMN_HAS_ATTACHMENTS
 };
+
+enum { FIRST_JOB_ROW = 1, NO_RANK = -1 };
+
+static size_t count_jobs(const PGresult *res)
+{
+    return (size_t)PQntuples(res) - FIRST_JOB_ROW;
+}
 
 /* Fills in `job` from the current row. `nonce` is the random number that identifies this
  * reservation. Returns false if out of memory. */
@@ -93,6 +100,7 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
 
         /* A corrupt rank must not be used as an index. */
         *last_rank = rank >= 0 && rank < JOBQ__RANKS ? (int)rank : JOBQ__RANKS - 1;
+        /* A rescued job, which was taken back from a dead worker, comes from another table. */
         if (marks && !job->was_rescued)
             jobq__pgsql_advance_mark(marks, *last_rank, job->available_at_ms,
                                      jobq__sql_token_seq(job->token), exchange->now_ms);
@@ -100,54 +108,77 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
     return 0;
 }
 
-/* Returns whether the reservation ran out of jobs before it reached any limit. */
+/* Returns whether the queues ran out of jobs. The server also stops at the worker's three limits:
+ * `want` jobs, `want_rescued` rescued jobs and, unless it is 0, `want_bytes` of payloads. */
 static bool is_exhausted(const PGresult *res, const jobq_exchange *exchange)
 {
     size_t bytes = 0, rescued_count = 0;
 
-    for (int row = 1; row < PQntuples(res); row++) {
+    for (int row = FIRST_JOB_ROW; row < PQntuples(res); row++) {
         bytes += (size_t)PQgetlength(res, row, COLUMN_BODY);
         rescued_count += jobq__pgsql_integer(res, row, COLUMN_RESCUED) != 0;
     }
-    return (size_t)PQntuples(res) - 1 < exchange->want && rescued_count < exchange->want_rescued &&
+    return count_jobs(res) < exchange->want && rescued_count < exchange->want_rescued &&
            (exchange->want_bytes == 0 || bytes < exchange->want_bytes);
 }
 
-/* Reads the jobs of all queues and updates their marks. Consumes two integers of `summary` per
- * queue:
- * - its epoch, a counter whose change invalidates the marks, or -1 if it was not scanned;
- * - the duration of the scan if that started at the beginning (a full scan), or else -1. */
+/* How the server has scanned one queue. */
+typedef struct {
+    bool was_skipped, was_full;
+    int64_t epoch;        /* a counter that the server increments to invalidate the marks */
+    int64_t full_cost_us; /* the duration of a full scan */
+} queue_scan;
+
+/* Consumes the next queue's two integers. The server sends -1 for one that does not apply. */
+static queue_scan read_scan(pgsql_array *summary)
+{
+    queue_scan scan;
+
+    scan.epoch = jobq__pgsql_array_int(summary);
+    scan.full_cost_us = jobq__pgsql_array_int(summary);
+    scan.was_skipped = scan.epoch < 0;
+    scan.was_full = scan.full_cost_us >= 0;
+    return scan;
+}
+
+/* Saves what the queue's next scan needs to know. `last_rank` is the rank of the last job that this
+ * scan returned, or NO_RANK. */
+static void prepare_next_scan(pgsql_marks *marks, queue_scan scan, int last_rank,
+                              bool may_have_hit_limit)
+{
+    const bool found_jobs = last_rank != NO_RANK;
+
+    if (!scan.was_skipped)
+        jobq__pgsql_save_scan_result(marks, scan.epoch, scan.full_cost_us);
+    marks->may_have_jobs = found_jobs || scan.was_skipped;
+
+    /* A push that commits late can land before a mark, where only a full scan finds it. If a full
+     * scan had enough jobs at rank 3, it never looked at ranks 4 and up. The next scan must
+     * therefore read those ranks from the beginning. */
+    if (scan.was_full && may_have_hit_limit && found_jobs)
+        jobq__pgsql_reset_marks_after(marks, last_rank);
+}
+
+/* Reads the jobs of all queues and updates their marks. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce)
 {
-    /* A scan that stopped at a limit may not have reached the lower priorities. */
-    const bool may_have_stopped =
-        exchange->want_bytes > 0 || (size_t)PQntuples(res) - 1 >= exchange->want;
+    const bool may_have_hit_limit = exchange->want_bytes > 0 || count_jobs(res) >= exchange->want;
+    /* A connection has room for the marks of PG_CACHED_QUEUES queues. With more, it uses none. */
+    const bool uses_marks = exchange->want > 0 && queue_count <= PG_CACHED_QUEUES;
     pgsql_rows rows = jobq__pgsql_rows(res);
     int rc = 0;
 
-    rows.row = 1; /* skip the summary */
+    rows.row = FIRST_JOB_ROW;
     exchange->exhausted = queue_count > 0 && is_exhausted(res, exchange);
     for (size_t i = 0; i < queue_count && rc == 0; i++) {
-        const int64_t epoch = jobq__pgsql_array_int(summary);
-        const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary);
-        const bool was_scanned = epoch >= 0, was_full_scan = full_scan_cost_us >= 0;
-        pgsql_marks *marks = NULL;
-        int last_rank = -1; /* stays -1 if the queue returned no job */
+        const queue_scan scan = read_scan(summary);
+        pgsql_marks *marks = uses_marks ? jobq__pgsql_get_marks(store, exchange->queues[i]) : NULL;
+        int last_rank = NO_RANK;
 
-        if (exchange->want > 0 && queue_count <= PG_CACHED_QUEUES)
-            marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
-        if (marks && was_scanned)
-            jobq__pgsql_save_scan_result(marks, epoch, full_scan_cost_us);
         rc = read_queue(&rows, exchange, i, nonce, marks, &last_rank);
-        if (!marks)
-            continue;
-
-        marks->may_have_jobs = last_rank >= 0 || !was_scanned;
-        /* A full scan is meant to find jobs that lie before the marks. For the ranks that it did
-         * not reach, the next scan has to do that. */
-        if (was_full_scan && may_have_stopped && last_rank >= 0)
-            jobq__pgsql_reset_marks_after(marks, last_rank);
+        if (marks)
+            prepare_next_scan(marks, scan, last_rank, may_have_hit_limit);
     }
     return rc;
 }

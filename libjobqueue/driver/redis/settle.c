@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the outcomes of reserved jobs, as part of an exchange (the call with which a worker
- * reports outcomes and reserves new jobs). A settlement is one change to a reserved job, such as
- * done, retry or dead. Its token names the job's Redis stream and entry, and has flags that say
- * what else is stored for the job.
+ * Sends the outcomes of a worker's jobs to Redis. Each outcome, such as done, retry or dead, is a
+ * "settlement". They arrive in an exchange, the call that also reserves the worker's next jobs.
  *
- * The settlements are sorted by stream and applied with one call of settle.lua per queue, whose
- * header describes the arguments. Terms:
+ * A queue has one Redis stream per priority, and a job is an entry in a stream. The steps are:
  *
- *   group         names the concurrency or rate limits that a job is subject to
- *   rescued       was taken from a worker whose lease had expired
- *   details       a job's last error and the history of its attempts
- *   failure hook  a job that is pushed to run the failure callback of a dead job
+ * 1. Sort the settlements by stream, and compress their errors.
+ * 2. Pipeline one call of settle.lua per queue. Its header describes the arguments and RDS_OP_*.
+ * 3. Read from the replies which settlements were rejected, because the worker had lost the job.
+ *
+ * A settlement has the token that the worker got with the job. The token names the stream and the
+ * entry, and its flags say what else there is to update:
+ *
+ *   RDS_UNIQUE        the job has a unique key
+ *   RDS_GROUP         it is in a group, to which concurrency or rate limits apply
+ *   RDS_JOURNALED     its batch or chain must learn of its end
+ *   RDS_RESCUED       it was taken back from a dead worker, and has a record of that
+ *   RDS_HAS_METADATA  it may have "details" from earlier attempts: their last error and history
  */
 #include <jobqueue/sys/array.h>
 
@@ -28,8 +33,9 @@ typedef struct {
     uint32_t queue_hash;
     uint8_t number;         /* which of the queue's streams */
     rds_entry_id low, high; /* the range of their entry ids */
-    size_t count, failure_hook_count;
-    size_t read_count; /* settlements for which the script reads the job */
+    size_t count;
+    size_t failure_hook_count; /* new jobs that run the `failed` callback of a dead job */
+    size_t read_count;         /* settlements for which the script reads the job */
 } settle_stream;
 
 struct rds_settle_batch {
@@ -37,9 +43,10 @@ struct rds_settle_batch {
     size_t stream_count;
     jobq_settlement *compressed; /* the settlements with compressed errors; NULL = no errors */
     int *stream_of;              /* for each settlement, an index into `streams` or NO_STREAM */
-    size_t *order;               /* settlements in the order they were sent */
-    size_t *starts;              /* offset of each script's settlements in `order` */
-    size_t scripts, sent;        /* numbers of pipelined scripts and settlements */
+    /* A reply refers to settlements by position. Position p of script s is
+     * exchange->settle[send_order[script_starts[s] + p]]. */
+    size_t *send_order, *script_starts;
+    size_t sent_count, script_count; /* the lengths of those two arrays */
 };
 
 static bool entry_precedes(rds_entry_id a, rds_entry_id b)
@@ -159,9 +166,10 @@ static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8
     if (flags & (RDS_UNIQUE | RDS_RESCUED))
         return RDS_OP_DELETE_WITH_KEY;
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
-    return !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue)
-               ? RDS_OP_DELETE_PLAIN
-               : RDS_OP_DELETE_WITH_DETAIL;
+    /* An id that does not identify its queue, such as a custom one, may have a lookup entry. */
+    if (flags & RDS_HAS_METADATA || !jobq__id_has_queue_tag(settlement->id, settlement->queue))
+        return RDS_OP_DELETE_WITH_DETAIL;
+    return RDS_OP_DELETE_PLAIN;
 }
 
 /* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
@@ -212,6 +220,8 @@ static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t
     }
 }
 
+/* Adds a settlement's three arguments: the entry id, one integer that packs the delivery count and
+ * the operation, and the operation's data. */
 static void add_settlement(rds_store *store, const jobq_settlement *settlement)
 {
     const rds_token token = jobq__redis_token_parts(settlement->token);
@@ -235,16 +245,16 @@ static void add_stream(rds_store *store, const jobq_exchange *exchange, rds_sett
     for (size_t i = 0; i < exchange->settle_count; i++)
         if (batch->stream_of[i] == (int)index) {
             add_settlement(store, batch->compressed ? &batch->compressed[i] : &exchange->settle[i]);
-            batch->order[batch->sent++] = i;
+            batch->send_order[batch->sent_count++] = i;
         }
 }
 
-/* Adds the failure hooks of the settlements from batch->order[start] on, each after its index. */
+/* Adds the failure hooks of the settlements from send_order[start] on, each after its index. */
 static void add_failure_hooks(rds_store *store, const jobq_exchange *exchange,
                               const rds_settle_batch *batch, size_t start)
 {
-    for (size_t i = start; i < batch->sent; i++) {
-        const jobq_push *hook = exchange->settle[batch->order[i]].failure_hook;
+    for (size_t i = start; i < batch->sent_count; i++) {
+        const jobq_push *hook = exchange->settle[batch->send_order[i]].failure_hook;
 
         if (!hook)
             continue;
@@ -258,16 +268,20 @@ static bool same_queue(const settle_stream *a, const settle_stream *b)
     return a->queue_hash == b->queue_hash && jobq__slice_equal(a->queue, b->queue);
 }
 
-/* Pipelines one script for all streams of the queue of batch->streams[first]. Does nothing if an
- * earlier stream has the same queue. */
+static bool is_first_stream_of_queue(const rds_settle_batch *batch, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (same_queue(&batch->streams[i], &batch->streams[index]))
+            return false;
+    return true;
+}
+
+/* Pipelines one script for batch->streams[first] and the later streams of the same queue. */
 static void add_script(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t first)
 {
     size_t argc = RDS_SETTLE_FIXED_ARGS, stream_count = 0; /* settle.lua lists the arguments */
 
-    for (size_t i = 0; i < first; i++)
-        if (same_queue(&batch->streams[i], &batch->streams[first]))
-            return;
     for (size_t i = first; i < batch->stream_count; i++)
         if (same_queue(&batch->streams[i], &batch->streams[first])) {
             argc += RDS_STREAM_ARGS + RDS_SETTLEMENT_ARGS * batch->streams[i].count +
@@ -275,7 +289,7 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
             stream_count++;
         }
 
-    batch->starts[batch->scripts++] = batch->sent;
+    batch->script_starts[batch->script_count++] = batch->sent_count;
     jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->streams[first].queue, 1, argc);
     jobq__redis_add_consumer(store, exchange->worker);
     /* Ask when maintenance is next due, unless reserve.lua follows and reports that anyway. */
@@ -284,7 +298,7 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
     for (size_t i = first; i < batch->stream_count; i++)
         if (same_queue(&batch->streams[i], &batch->streams[first]))
             add_stream(store, exchange, batch, i);
-    add_failure_hooks(store, exchange, batch, batch->starts[batch->scripts - 1]);
+    add_failure_hooks(store, exchange, batch, batch->script_starts[batch->script_count - 1]);
 }
 
 /* On a Cluster, stores the routes (entries from job id to queue) that settle.lua cannot write,
@@ -345,40 +359,60 @@ static size_t add_details_read(rds_store *store, const jobq_exchange *exchange, 
     return end;
 }
 
+static void add_all_details_reads(rds_store *store, const jobq_exchange *exchange)
+{
+    size_t i = 0;
+
+    while (i < exchange->settle_count) {
+        if (needs_earlier_details(&exchange->settle[i]))
+            i = add_details_read(store, exchange, i);
+        else
+            i++;
+    }
+}
+
+/* Reads the replies of those HMGETs as one sequence, with an error and a history for each job. */
+typedef struct {
+    rds_iter current;
+    rds_reply **unread_replies; /* ends with NULL */
+} details_reader;
+
+static int read_next_details(details_reader *reader, jobq__buf *buffer, rds_details *out)
+{
+    jobq_slice error, history;
+
+    if (!jobq__redis_has_next(&reader->current) && *reader->unread_replies)
+        reader->current = (rds_iter){*reader->unread_replies++, 0};
+    error = jobq__redis_next_string(&reader->current);
+    history = jobq__redis_next_string(&reader->current);
+    return jobq__redis_read_details(error, history, buffer, out);
+}
+
 /* Fills batch->compressed, in which each new error is compressed together with the job's history
  * (details.c). Reading the earlier history takes an extra round trip. That is no race: the history
  * can change only if the worker loses the job, and then the settlement is rejected. */
 static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch)
 {
     jobq__buf buffer = {0};
-    rds_reply **replies = NULL;
-    rds_iter iter = {0};
+    details_reader reader = {0};
     int rc;
 
-    for (size_t i = 0; i < exchange->settle_count;)
-        i = needs_earlier_details(&exchange->settle[i]) ? add_details_read(store, exchange, i)
-                                                        : i + 1;
+    add_all_details_reads(store, exchange);
     batch->compressed = jobq__arena_copy(&store->arena, exchange->settle,
                                          exchange->settle_count * sizeof(*exchange->settle));
     if (!batch->compressed)
         return jobq__error_nomem();
 
-    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
+    rc = jobq__redis_flush(store, &reader.unread_replies, RDS_IDEMPOTENT);
     for (size_t i = 0; i < exchange->settle_count && rc == 0; i++) {
         rds_details earlier = {0};
 
-        if (needs_earlier_details(&exchange->settle[i])) {
-            jobq_slice error;
-
-            if (!jobq__redis_has_next(&iter) && *replies) /* the next queue's reply */
-                iter = (rds_iter){*replies++, 0};
-            error = jobq__redis_next_string(&iter);
-            rc = jobq__redis_read_details(error, jobq__redis_next_string(&iter), &buffer, &earlier);
-        }
+        if (needs_earlier_details(&exchange->settle[i]))
+            rc = read_next_details(&reader, &buffer, &earlier);
         if (rc == 0 && exchange->settle[i].error.p) {
             rc = jobq__redis_compress_details(store, &earlier, &exchange->settle[i],
                                               &batch->compressed[i].error);
-            batch->compressed[i].history = (jobq_slice){0};
+            batch->compressed[i].history = (jobq_slice){0}; /* now part of `error` */
         }
     }
     jobq__buf_free(&buffer);
@@ -391,6 +425,7 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
                                    rds_settle_batch **batch_out, size_t *scripts_out)
 {
     size_t n = exchange->settle_count;
+    bool has_errors = false;
     rds_settle_batch *batch = jobq__arena_alloc(&store->arena, sizeof(*batch));
 
     if (!batch)
@@ -398,25 +433,26 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 
     batch->streams = RDS_NEW_ARRAY(store, settle_stream, n);
     batch->stream_of = RDS_NEW_ARRAY(store, int, n);
-    batch->order = RDS_NEW_ARRAY(store, size_t, n);
-    batch->starts = RDS_NEW_ARRAY(store, size_t, n);
-    if (!batch->streams || !batch->stream_of || !batch->order || !batch->starts)
+    batch->send_order = RDS_NEW_ARRAY(store, size_t, n);
+    batch->script_starts = RDS_NEW_ARRAY(store, size_t, n);
+    if (!batch->streams || !batch->stream_of || !batch->send_order || !batch->script_starts)
         return jobq__error_nomem();
 
     for (size_t i = 0; i < n; i++) {
         assign_stream(batch, &exchange->settle[i], i);
-        /* The first error triggers the compression of all of them. */
-        if (exchange->settle[i].error.p && !batch->compressed) {
-            const int rc = compress_errors(store, exchange, batch);
+        has_errors |= exchange->settle[i].error.p != NULL;
+    }
+    if (has_errors) {
+        const int rc = compress_errors(store, exchange, batch);
 
-            if (rc < 0)
-                return rc;
-        }
+        if (rc < 0)
+            return rc;
     }
     for (size_t i = 0; i < batch->stream_count; i++)
-        add_script(store, exchange, batch, i);
+        if (is_first_stream_of_queue(batch, i))
+            add_script(store, exchange, batch, i);
     *batch_out = batch;
-    *scripts_out = batch->scripts;
+    *scripts_out = batch->script_count;
     return 0;
 }
 
@@ -429,7 +465,7 @@ static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_rep
 {
     int rc = jobq__redis_reply_error(store, error_reply);
 
-    for (size_t i = 0; i < batch->scripts; i++)
+    for (size_t i = 0; i < batch->script_count; i++)
         if (replies[i]->type == RDS_ARRAY)
             return jobq__redis_unknown_outcome("other queues of the batch were settled");
     return rc;
@@ -442,21 +478,21 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
     rds_store *store = fetch->store;
     jobq_exchange *exchange = fetch->exchange;
 
-    for (size_t i = 0; i < batch->scripts; i++)
+    for (size_t i = 0; i < batch->script_count; i++)
         if (replies[i]->type != RDS_ARRAY)
             return settle_error(store, batch, replies, replies[i]);
-    for (size_t i = 0; i < batch->scripts; i++) {
+    for (size_t i = 0; i < batch->script_count; i++) {
         rds_iter iter = {replies[i], 0};
         int64_t now_ms = jobq__redis_next_int(&iter);
 
         jobq__redis_merge_due_time(fetch, now_ms, jobq__redis_next_int(&iter));
 
         while (jobq__redis_has_next(&iter)) {
-            size_t position = batch->starts[i] + (size_t)jobq__redis_next_int(&iter);
+            size_t position = batch->script_starts[i] + (size_t)jobq__redis_next_int(&iter);
 
-            if (position >= batch->sent)
+            if (position >= batch->sent_count)
                 return jobq__redis_protocol_error(store);
-            exchange->settle[batch->order[position]].result = JOBQ_ELEASE;
+            exchange->settle[batch->send_order[position]].result = JOBQ_ELEASE;
         }
     }
     return 0;

@@ -11,8 +11,9 @@
  *
  * This file also encodes ids, and the events that change a flow. format.h documents the functions.
  *
- * Values are "sealed": they end with a format version and checksum, which jobq__record_open
- * verifies.
+ * Keys and values are built in the transaction's one scratch buffer. jobq__txn_encoder empties and
+ * returns the buffer, and jobq__txn_encoded returns a copy of its content. jobq__txn_sealed first
+ * appends a format version and a checksum, which jobq__record_open verifies when reading.
  */
 #include "orchestration/flows/format.h"
 
@@ -26,6 +27,10 @@
 #include "orchestration/coordinator/txn/outbox.h"
 #include "util/error.h"
 #include "util/str.h"
+
+/* The members that a flow is created with have indexes from 0. Members that are added while it runs
+ * have indexes from JOBQ__FIRST_ADDED_INDEX, which is therefore also the bound on their counts. */
+#define MAX_MEMBERS JOBQ__FIRST_ADDED_INDEX
 
 /* ---- ids ------------------------------------------------------------------------------------- */
 
@@ -92,6 +97,8 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
     return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)) - 1);
 }
 
+/* Returns the label of a member that the application has not named: "7" for the original member 7,
+ * or "#0" for the first added member. */
 jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
 {
     if (index < JOBQ__FIRST_ADDED_INDEX)
@@ -124,6 +131,7 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
     return strspn(out + PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
 }
 
+/* The next two keys let `jobqueue doctor` find problems without reading every summary. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
@@ -145,10 +153,10 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
 enum {
     DATA_NODE = 'n',
     DATA_UNMET_DEPENDENCIES = 'u',
-    DATA_DEAD_JOB = 'd',
-    DATA_CHILD_FAILURE = 'e',
-    DATA_PARENT = 'p',
-    DATA_FIRST_FAILURE = 'f',
+    DATA_DEAD_JOB = 'd',      /* exists while a member is dead */
+    DATA_CHILD_FAILURE = 'e', /* a member's error, for the parent: the job that awaits the flow */
+    DATA_PARENT = 'p',        /* the parent's name, tags and arguments, in the format of a result */
+    DATA_FIRST_FAILURE = 'f', /* the same for the first member that failed */
     DATA_RESULT = 'r',
     DATA_OUTLINE = 'o'
 };
@@ -202,11 +210,12 @@ jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_encoded(txn);
 }
 
+/* Results are stored by label. `key` is the application's label for the member, if it has one. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
 {
-    if (!key.p)
-        key = jobq__member_default_key(txn, index);
-    jobq__buf_add(begin_data_key(txn, flow, DATA_RESULT), key.p, key.n);
+    const jobq_slice label = key.p ? key : jobq__member_default_key(txn, index);
+
+    jobq__buf_add(begin_data_key(txn, flow, DATA_RESULT), label.p, label.n);
     return jobq__txn_encoded(txn);
 }
 
@@ -234,7 +243,7 @@ int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
         jobq__record_open(jobq__txn_get(txn, jobq__member_unmet_key(txn, flow, index)));
-    const int64_t count = jobq__decode_int_in(&in, 1, JOBQ__FIRST_ADDED_INDEX);
+    const int64_t count = jobq__decode_int_in(&in, 1, MAX_MEMBERS);
     const jobq__record_state state = jobq__record_close(&in);
 
     if (state == JOBQ__RECORD_ABSENT)
@@ -242,6 +251,7 @@ int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
     return state == JOBQ__RECORD_READABLE ? count : 0;
 }
 
+/* A count of 0 deletes the record. */
 void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
 {
     const jobq_slice key = jobq__member_unmet_key(txn, flow, index);
@@ -274,10 +284,9 @@ static bool is_valid_summary(const jobq__flow_summary *summary)
             return false;
     return is_between(summary->kind, 0, JOBQ_FLOW_UNKNOWN) &&
            is_between(summary->state, 0, JOBQ_FLOW_ABANDONED) &&
-           is_between(summary->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
-           is_between(summary->added, 0, JOBQ__FIRST_ADDED_INDEX) &&
-           summary->alias.n < JOBQ_ID_SIZE && summary->keep_for_ms >= 0 &&
-           summary->keep_dead_ms >= 0;
+           is_between(summary->created, 0, MAX_MEMBERS) &&
+           is_between(summary->added, 0, MAX_MEMBERS) && summary->alias.n < JOBQ_ID_SIZE &&
+           summary->keep_for_ms >= 0 && summary->keep_dead_ms >= 0;
 }
 
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out)
@@ -343,6 +352,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
     jobq__txn_update(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
 }
 
+/* Adds a queue to summary->queues, which lists the members' queues, one per line. */
 void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)
 {
     jobq__buf *queues = jobq__txn_encoder(txn);
@@ -436,42 +446,52 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__DEPENDENT_SIZE));
     jobq__dependent dependent;
 
-    dependent.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    dependent.index = jobq__decode_int_in(&in, 0, MAX_MEMBERS - 1);
     dependent.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
     return dependent;
 }
 
-/* Extracts the job from a node, or the job's name, tags and arguments (its "description") from a
- * result. Returns 1, 0 if the record has neither, or JOBQ_ENOMEM. */
+static int64_t flow_time_of_data_key(const char *key)
+{
+    char flow[JOBQ_FLOW_ID_SIZE] = JOBQ__FLOW_ID_PREFIX;
+
+    memcpy(flow + PREFIX_LENGTH, key + 1, JOBQ__TAGGED_ID_LENGTH);
+    return jobq__flow_id_time_ms(jobq__slice(flow, sizeof(flow) - 1));
+}
+
+/* Extracts the job that a data record is about, so that deleting one person's data can match it
+ * against a filter. A node has the whole job. A result has a description in the same encoding, with
+ * only the name, tags and arguments. Returns 1, 0 if the record has no job, or JOBQ_ENOMEM. */
 int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 {
     enum { KIND_OFFSET = 1 + JOBQ__TAGGED_ID_LENGTH };
     const char *key = item.key.p;
     const int kind = item.key.n > KIND_OFFSET ? key[KIND_OFFSET] : 0;
-    char flow[JOBQ_FLOW_ID_SIZE] = JOBQ__FLOW_ID_PREFIX;
-    jobq__decoder in = jobq__record_open(item.value);
+    jobq__decoder record = jobq__record_open(item.value);
+    jobq__decoder job;
     jobq__stored_result result;
 
     *out = (jobq__flow_job){0};
     if (kind == DATA_NODE) {
-        jobq__decode_bytes(&in); /* the dependents */
+        jobq__decode_bytes(&record); /* skip the dependents; the rest is the job */
+        job = record;
     } else if (kind == DATA_RESULT || kind == DATA_PARENT || kind == DATA_FIRST_FAILURE) {
-        out->stored_result = jobq__decode_rest(&in);
+        out->stored_result = jobq__decode_rest(&record);
         if (jobq__stored_result_decode(out->stored_result, arena, &result) == JOBQ_ENOMEM)
             return jobq__error_nomem();
-        in = jobq__decoder_of(result.description);
+        job = jobq__decoder_of(result.description);
     } else {
         return 0;
     }
 
-    memcpy(flow + PREFIX_LENGTH, key + 1, JOBQ__TAGGED_ID_LENGTH);
-    out->created_at_ms = jobq__flow_id_time_ms(jobq__slice(flow, sizeof(flow) - 1));
-    jobq__decode_push(&in, &out->push);
-    return !in.failed;
+    out->created_at_ms = flow_time_of_data_key(key);
+    jobq__decode_push(&job, &out->push);
+    return !job.failed;
 }
 
 /* ---- the outline ----------------------------------------------------------------------------- */
 
+/* One record, a page, holds the entries of JOBQ__OUTLINE_PAGE consecutive members. */
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__encode_int(begin_data_key(txn, flow, DATA_OUTLINE), index / JOBQ__OUTLINE_PAGE);
@@ -516,20 +536,30 @@ void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
         jobq__encode_bytes(out, strings[i]);
 }
 
+/* The types form two ranges: what has happened to a job, and requests such as "cancel the flow". */
+static bool is_valid_event(const jobq__flow_event *event)
+{
+    const bool is_job_event =
+        is_between(event->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED);
+    const bool is_request =
+        is_between(event->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_CANCEL_MEMBERS);
+
+    return (is_job_event || is_request) && is_between((int64_t)event->to.n, 1, MAX_QUEUE_BYTES);
+}
+
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
 {
     jobq_slice *const strings[] = {&out->to, &out->flow, &out->job_id, &out->key, &out->data};
 
     out->type = jobq__decode_byte(in);
     out->index = jobq__decode_int_in(in, 0, UINT32_MAX);
-    out->count = jobq__decode_int_in(in, 0, JOBQ__FIRST_ADDED_INDEX);
+    out->count = jobq__decode_int_in(in, 0, MAX_MEMBERS);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = jobq__decode_bytes(in);
-    in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
-                  !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||
-                    is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_CANCEL_MEMBERS));
+    in->failed |= !is_valid_event(out);
 }
 
+/* Appends an event to the event log of the queue event->to, in a transaction of its own. */
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
 {
     jobq__event_list list = {.count = 1};
@@ -537,7 +567,8 @@ int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
     int rc;
 
     jobq__txn_init(&txn, store, event->to);
-    /* Write even if the store is full, since that may be why the flow is being abandoned. */
+    /* Write even if the store is full. A producer that has run out of space halfway through a flow
+     * must still be able to send the event that stops the flow. */
     txn.commit.helps_to_drain = true;
     jobq__flow_event_encode(&list.events, event);
     jobq__event_list_append(&list, &txn);

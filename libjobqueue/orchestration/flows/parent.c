@@ -2,9 +2,12 @@
  *
  * Connects child jobs with the job that has started them and waits for them, their parent.
  *
- * The children that a parent starts together are a "call". They form a batch, which is a kind of
- * flow (format.h), and its state (the "summary") is stored in the parent's queue (`home`). The link
- * is kept in the parent's attachments, the key-value pairs that are stored with a job:
+ * The children that a parent starts with one call form a batch. The code says "flow", the general
+ * term for batches, chains and graphs. The batch's state and counters are in its summary, which is
+ * stored in `home`, the parent's queue.
+ *
+ * Parent and batch communicate through the parent's attachments, the key-value pairs that are
+ * stored with a job:
  *
  * 1. The parent writes a "marker" for the batch, and is suspended.
  * 2. When all children have ended, jobq__parent_report replaces the marker by the "report", which
@@ -13,7 +16,7 @@
  *    cancelled. jobq__parent_watch checks for this periodically.
  *
  * A retried parent can reopen its batch. That increments the batch's "generation", which is part of
- * both keys, so that a late report or withdrawal has no effect.
+ * the keys of marker and report. A late report or withdrawal from before the retry is thus ignored.
  */
 #include "orchestration/flows/parent.h"
 
@@ -63,12 +66,25 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
 
 /* ---- whether the parent waits ---------------------------------------------------------------- */
 
+/* Reads all attachments of a job. Returns 1 if one has this key, 0 if not, or an error code. */
+static int search_attachments(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_slice key)
+{
+    jobq_batch out = {0};
+    jobq_attachments all = {.queue = queue, .id = id, .read = true, .out = &out};
+    const int rc = jobq__store_attachments(store, &all);
+    bool exists = false;
+
+    for (size_t i = 0; rc == 0 && i < all.item_count; i++)
+        exists |= jobq__slice_equal(all.items[i].key, key);
+    jobq__batch_free(&out);
+    return rc < 0 ? rc : exists;
+}
+
 /* Returns 1 if the parent has the marker, 0 if not, or an error code.
  *
  * The store can only read all of a job's attachments at once, and they may be large. This function
- * therefore probes with a conditional write: it deletes the key with `only_new`. If the key exists,
- * the store refuses with JOBQ_EEXISTS; if not, there is nothing to delete. If the parent's row is
- * locked, the function falls back to reading everything. */
+ * therefore probes with a write that never changes anything: "delete the key, provided that it does
+ * not exist" (no value, and `only_new`). The store answers JOBQ_EEXISTS if the key exists. */
 static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq__step_key key;
@@ -82,18 +98,14 @@ static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summ
                               .only_new = true,
                               .no_wait = true,
                               .out = &out};
-    int rc = jobq__store_attachments(store, &probe);
-    bool exists = probe.result == JOBQ_EEXISTS;
+    const int rc = jobq__store_attachments(store, &probe);
 
-    if (rc == JOBQ_EBUSY) {
-        jobq__error_clear();
-        probe = (jobq_attachments){.queue = home, .id = summary->parent, .read = true, .out = &out};
-        rc = jobq__store_attachments(store, &probe);
-        for (size_t i = 0; rc == 0 && i < probe.item_count; i++)
-            exists |= jobq__slice_equal(probe.items[i].key, marker.key);
-    }
     jobq__batch_free(&out);
-    return rc < 0 ? rc : exists;
+    if (rc == JOBQ_EBUSY) { /* the parent's row is locked, but can still be read */
+        jobq__error_clear();
+        return search_attachments(store, home, summary->parent, marker.key);
+    }
+    return rc < 0 ? rc : probe.result == JOBQ_EEXISTS;
 }
 
 int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
@@ -109,6 +121,8 @@ int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flo
     return is_alive ? has_marker(store, home, summary) : 0;
 }
 
+/* Requests the withdrawal of a batch. `hard` also interrupts running children. All types of events
+ * share the fields `index` and `count`, which here carry the last two arguments. */
 int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
                         bool hard)
 {
@@ -121,19 +135,19 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
     return jobq__flow_send(store, &event);
 }
 
+/* Withdraws every batch for which a cancelled job has a marker, and returns whether there was one.
+ * Errors are ignored, because jobq__parent_watch withdraws the batches later anyway. */
 bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
                           bool hard)
 {
     jobq_batch out = {0};
     jobq_attachments all = {
         .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
+    /* A job that has never run has no children. */
+    const bool was_read = job->was_delivered && jobq__store_attachments(store, &all) >= 0;
     bool has_flows = false;
 
-    /* A job that has never run has no children. Errors are ignored, because jobq__parent_watch
-     * withdraws the batches later anyway. */
-    if (!job->was_delivered || jobq__store_attachments(store, &all) < 0)
-        all.item_count = 0;
-    for (size_t i = 0; i < all.item_count; i++) {
+    for (size_t i = 0; was_read && i < all.item_count; i++) {
         const char *flow;
         int64_t generation;
 
@@ -146,6 +160,7 @@ bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jo
     return has_flows;
 }
 
+/* Sets a timer that runs jobq__parent_watch for the batch `id` in `ms` milliseconds. */
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
     jobq__loaded_flow flow = {.id = id};
@@ -154,13 +169,21 @@ void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
                      &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
 }
 
+/* Suppose that an operator deletes a child in a queue that has no worker. No process would pass
+ * that event on to the batch. A POLL makes this process handle the queue's pending events. */
+static void poll_child_queues(jobq__flow_updater *updater, jobq_slice queues)
+{
+    jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
+
+    while (jobq__flow_next_queue(&queues, &poll.to))
+        jobq__updater_route_event(updater, &poll);
+}
+
 /* Withdraws the batch if its parent no longer waits, and schedules the next check. Returns false if
  * the transaction has used up its time, so that the caller must try again. */
 bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__txn *txn = updater->txn;
-    jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
-    jobq_slice queues = flow->summary.queues;
     const int64_t age_ms = txn->now_ms - flow->summary.created_at_ms;
 
     if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
@@ -173,10 +196,7 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
     jobq__error_clear();
 
-    /* The end of a child goes unnoticed if its queue has no worker. Sending an event to that queue
-     * makes this process handle what has happened there. */
-    while (jobq__flow_next_queue(&queues, &poll.to))
-        jobq__updater_route_event(updater, &poll);
+    poll_child_queues(updater, flow->summary.queues);
     /* The interval is the age of the flow, within bounds, so that long waits cost little. */
     jobq__parent_watch_after(txn, flow->id,
                              jobq__min(jobq__max(age_ms, JOBQ__MIN_WATCH_MS), MAX_WATCH_MS));
@@ -205,6 +225,8 @@ static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *
     return rc == 0;
 }
 
+/* Counts a child's encoded result towards the size limit of the report. Returns `stored` if it
+ * fits, and otherwise a replacement that has an error instead of the value. */
 jobq_slice jobq__child_result_reserve(jobq__txn *txn, jobq__flow_summary *summary,
                                       jobq_slice stored)
 {
@@ -228,6 +250,23 @@ static jobq_step failure(const char *reason, const char *message)
     return (jobq_step){.state = JOBQ_STEP_FAILED, .error_class = reason, .error_message = message};
 }
 
+/* The failure's message is the job's error, or only the short reason if the report is full. */
+static jobq_step failure_of_dead_job(jobq__txn *txn, jobq__flow_summary *summary,
+                                     const jobq_record *job)
+{
+    const char *reason = jobq__reason_name(job->reason);
+    const jobq_slice error = jobq__failure_text(txn, job);
+
+    if (!reserve_bytes(summary, error.n))
+        return failure(reason, reason);
+    /* Make a NUL-terminated copy that lives as long as the transaction. */
+    jobq__buf_addf(jobq__txn_encoder(txn), "%.*s%c", (int)error.n,
+                   error.p ? (const char *)error.p : "", '\0');
+    return failure(reason, jobq__txn_encoded(txn).p);
+}
+
+/* Handles the event that a child has died or was deleted. The cause is saved now, because the dead
+ * job may be gone by the time the last child ends and the report is written. */
 void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
                                const jobq__flow_event *event)
 {
@@ -240,14 +279,7 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     if (event->type == JOBQ_JOB_EVENT_DEAD && !txn->error)
         rc = jobq__store_find(txn->store, child_queue, event->job_id, &found);
     if (rc >= 0 && found.first && found.first->state == JOBQ_DEAD) {
-        const char *reason = jobq__reason_name(found.first->reason);
-        const jobq_slice text = jobq__failure_text(txn, found.first);
-
-        /* The message is the error as a C string, or only the reason if the report is full. */
-        jobq__buf_addf(jobq__txn_encoder(txn), "%.*s%c", (int)text.n,
-                       text.p ? (const char *)text.p : "", '\0');
-        outcome =
-            failure(reason, reserve_bytes(summary, text.n) ? jobq__txn_encoded(txn).p : reason);
+        outcome = failure_of_dead_job(txn, summary, found.first);
     } else if (rc < 0 && rc != JOBQ_ENOTFOUND) {
         outcome = failure("unknown", "the dead job could not be read");
     }
@@ -259,10 +291,18 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     jobq__batch_free(&found);
 }
 
+static jobq_slice result_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    const jobq_slice no_label = {0};
+
+    return jobq__member_result_key(txn, flow, no_label, index);
+}
+
+/* Returns a child's encoded result, a placeholder word such as JOBQ__RESULT_OF_FAILED, or a NULL
+ * slice if nothing is stored for the child. */
 static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    return jobq__member_result_get(txn,
-                                   jobq__member_result_key(txn, flow, jobq__slice(NULL, 0), index));
+    return jobq__member_result_get(txn, result_key(txn, flow, index));
 }
 
 static bool is_text(jobq_slice stored, const char *text)
@@ -286,17 +326,17 @@ static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
 static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary, int64_t index)
 {
     const jobq_slice stored = result_of(txn, summary->id, index);
-    const bool has_failed = is_text(stored, JOBQ__RESULT_OF_FAILED);
+    const jobq_step running = {.state = JOBQ_STEP_RUNNING};
     jobq__stored_result result;
 
     if (is_text(stored, JOBQ__RESULT_OF_ERASED))
         return failure("deleted", "the job was deleted");
-    if (has_failed && !summary->is_withdrawn)
-        return read_failure(txn, summary->id, index);
-    if (has_failed || !stored.p) {
-        if (summary->finished_at_ms > 0 && !summary->is_withdrawn)
-            return failure("cancelled", "the flow of the call was cancelled");
-        return (jobq_step){.state = JOBQ_STEP_RUNNING};
+    if (is_text(stored, JOBQ__RESULT_OF_FAILED))
+        return summary->is_withdrawn ? running : read_failure(txn, summary->id, index);
+    if (!stored.p) {
+        if (summary->is_withdrawn || summary->finished_at_ms <= 0)
+            return running;
+        return failure("cancelled", "the flow of the call was cancelled");
     }
 
     if (!read_result(txn, stored, &result))
@@ -308,10 +348,12 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
                        .value = {result.body.p, result.body.n, result.format}};
 }
 
+/* Writes the report: the outcome of each of the summary->created children, and a checksum. The
+ * records are prefetched to avoid a round trip per child. */
 void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
 {
     for (int64_t i = 0; i < summary->created; i++)
-        jobq__txn_prefetch(txn, jobq__member_result_key(txn, summary->id, jobq__slice(NULL, 0), i));
+        jobq__txn_prefetch(txn, result_key(txn, summary->id, i));
     for (int64_t i = 0; i < summary->created; i++)
         if (is_text(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
             jobq__txn_prefetch(txn, jobq__member_failure_key(txn, summary->id, i));
@@ -326,7 +368,8 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
 }
 
 /* Replaces the parent's marker by the report. Returns 0, also if there is no marker, or an error
- * code. The write is not part of `txn`, so it may be repeated, but it then finds no marker. */
+ * code. The write takes effect even if `txn` later fails. This function is then called again,
+ * finds no marker and does nothing. */
 static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     enum { DELETE_MARKER, PUT_REPORT, WRITE_COUNT };
@@ -362,7 +405,8 @@ bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
     jobq__flow_summary *summary = &task->flow->summary;
     int rc;
 
-    if (summary->is_reported || summary->finished_at_ms == 0) /* a child may have been retried */
+    /* The batch is unfinished again if a child was retried after this task was scheduled. */
+    if (summary->is_reported || summary->finished_at_ms == 0)
         return true;
     if (!jobq__updater_has_time(updater))
         return false;

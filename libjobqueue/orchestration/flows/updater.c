@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations on flows (chains, batches and graphs of jobs, their "members") that advance.c and
- * tasks.c share: routing events, adding tasks (follow-up work), triggering callbacks and stopping
- * flows. They run within a "round", one transaction of a queue's background work, and change either
- * that transaction or the flow's summary (its state and counters) in memory. updater.h documents
- * each of them.
+ * Helpers with which advance.c and tasks.c update flows. A flow is a chain, batch or graph, and its
+ * jobs are its members.
  *
- * A flow stops in one of three ways. It is cancelled; or it is "abandoned", because its producer
- * never stored ("sealed") the last of its jobs; or it is "withdrawn", because the parent job that
- * started it no longer waits.
+ * Workers update the flows of a queue in rounds. A round is one transaction, whose working state is
+ * the `updater`. It loads each affected flow's summary, the record with its state and counters,
+ * applies events such as "member 3 is done", and stores the summaries again. Follow-up work, such
+ * as pushing a callback, is added to a list of tasks that run after the events.
  */
 #include "orchestration/flows/updater.h"
 
@@ -18,6 +16,8 @@
 /* How long a round may spend on extra store calls. The worker fetches no jobs meanwhile. */
 enum { SLOW_WORK_MS = 50 };
 
+/* Returns the round's entry for a flow, or NULL for an invalid id or after an error. The first call
+ * adds an empty entry and requests the flow's records, so that all flows are read together. */
 jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slice id)
 {
     jobq__loaded_flow *flow = updater->flows;
@@ -37,30 +37,44 @@ jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slic
     return flow;
 }
 
+static void forward_event(jobq__outbox *outbox, const jobq__flow_event *event)
+{
+    jobq__buf *out = jobq__outbox_add(outbox, event->to);
+
+    if (out)
+        jobq__flow_event_encode(out, event);
+}
+
+static void push_encoded_job(jobq__txn *txn, jobq_slice encoded)
+{
+    jobq__decoder in = jobq__decoder_of(encoded);
+    jobq_push push;
+
+    jobq__decode_push(&in, &push);
+    push.ignore_capacity = true; /* refusing the job would leave its flow unfinished */
+    if (!in.failed)
+        jobq__txn_push(txn, &push);
+}
+
+/* A transaction covers one queue, so an event for another queue is forwarded through the outbox.
+ * For this queue, only the events that push or cancel jobs are executed here. advance.c applies
+ * the events that change a summary. */
 void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_event *event)
 {
     jobq__txn *txn = updater->txn;
 
     if (!jobq__slice_equal(event->to, txn->queue)) {
-        jobq__buf *out = jobq__outbox_add(updater->outbox, event->to);
-
-        if (out)
-            jobq__flow_event_encode(out, event);
+        forward_event(updater->outbox, event);
     } else if (event->type == JOBQ__FLOW_EVENT_PUSH) {
-        jobq__decoder in = jobq__decoder_of(event->data);
-        jobq_push push;
-
-        jobq__decode_push(&in, &push);
-        push.ignore_capacity = true; /* refusing the job would leave its flow unfinished */
-        if (!in.failed)
-            jobq__txn_push(txn, &push);
+        push_encoded_job(txn, event->data);
     } else if (event->type == JOBQ__FLOW_EVENT_CANCEL_MEMBERS) {
-        /* The timer leaves the cancelling to a later round, which also sees the jobs that this
-         * round pushes. */
+        /* Cancelling now would miss the jobs that this round has pushed but not committed. A timer
+         * that is due at once leaves the work to a later round. */
         jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_FLOWS, event->data});
     }
 }
 
+/* Whether the round may make another store call. SLOW_WORK_MS counts from the first question. */
 bool jobq__updater_has_time(jobq__flow_updater *updater)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -83,20 +97,22 @@ void jobq__task_add(jobq__flow_updater *updater, jobq__task task)
     updater->tasks_end = &copy->next;
 }
 
+/* Saves a task in a stored timer, so that a later round runs it at `at_ms`. */
 void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64_t at_ms)
 {
-    jobq__buf *subject = jobq__txn_encoder(updater->txn);
+    jobq__buf *payload = jobq__txn_encoder(updater->txn);
 
-    jobq__buf_addc(subject, (char)task->type);
-    jobq__encode_bytes(subject, task->flow->id);
-    jobq__encode_int(subject, task->index);
-    jobq__encode_int(subject, task->position);
+    jobq__buf_addc(payload, (char)task->type);
+    jobq__encode_bytes(payload, task->flow->id);
+    jobq__encode_int(payload, task->index);
+    jobq__encode_int(payload, task->position);
     jobq__timer_set(updater->txn,
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, jobq__txn_encoded(updater->txn)});
 }
 
 /* ---- callbacks and stopping ------------------------------------------------------------------ */
 
+/* Adds the task that pushes a callback such as `then` or `catch`, at most once per flow. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                  jobq_flow_callback_kind which)
 {
@@ -115,18 +131,20 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
                                          .index = JOBQ__FIRST_CALLBACK_INDEX + which});
 }
 
+/* Marks the flow as cancelled or abandoned, and adds the task that cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state)
 {
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
-    /* A stopped flow must be able to finish even if its parent never runs again. It therefore stops
-     * waiting for the parent to store more members, or to retry the dead ones. */
+    /* If a job (the parent) has started the flow, that job may never run again. The flow must still
+     * finish, so it expects no more members (is_sealed) and no retries of dead ones (retrying). */
     if (flow->summary.parent.p)
         flow->summary.is_sealed = true;
     flow->summary.retrying = 0;
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
 }
 
+/* Cancels a flow because its parent job no longer waits for it. */
 void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     /* There is nothing to cancel if the flow has finished and the parent has its outcomes. */
@@ -137,6 +155,8 @@ void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
+/* Stops a flow whose producer has died or given up after storing only some of the members. A sealed
+ * flow has all its members, and needs its producer no more. */
 void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     if (flow->summary.is_sealed)
@@ -150,6 +170,7 @@ void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 
 /* ---- damaged records ------------------------------------------------------------------------- */
 
+/* Logs that a record cannot be decoded, and saves its description for `jobqueue doctor`. */
 void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                               const char *record)
 {
@@ -162,6 +183,7 @@ void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_fl
                  (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);
 }
 
+/* A node is the record that holds a member's or callback's job until that job is pushed. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index)
 {

@@ -9,14 +9,17 @@ factory records which branch (the parent) creates which (its children).
 A step is a part of a handler whose result or failure is stored. When the handler runs again, its
 finished steps return or raise the same. Branches matter in two cases (doc/guides/asyncio.md):
 
-1. Knowing whether the handler has caught the failure of a step. It has if code that saw the failure
-   begins another step, so a step of book_hotel() says nothing about a failure in book_flight(). A
-   branch sees its own failures, those that its parent had seen, and those of its ended children.
+1. Knowing whether the handler has caught the failure of a step. Suppose that a step raises in
+   book_flight(). If book_flight() then begins another step, it must have caught the exception. If
+   book_hotel() begins one, that proves nothing, because the exception never reached it. Each branch
+   therefore records the failures that it has seen: its own, those that its parent had seen when
+   creating it, and those of its ended children.
 
-2. Undoing a failed job. The handler is run again until it reaches the step whose undo (its
-   compensating function) is next. If that step is in book_hotel(), an exception of book_flight()
-   must not end the gather() first. The exception is therefore delayed at the end of its branch,
-   where the branch has released any locks that the other one needs.
+2. Undoing a failed job. A step may have an undo, a function that reverses it. To call the undo, the
+   handler is run again until it reaches that step. Suppose that the step is in book_hotel(), and
+   book_flight() raises its stored failure again. This would end the gather() before the undo has
+   run, so the exception is delayed. It waits at the end of book_flight()'s task, by which point
+   that task has released any locks that book_hotel() needs.
 """
 from __future__ import annotations
 
@@ -33,7 +36,8 @@ _POLL_SECONDS = 0.01
 # An exception cannot be delayed forever, because the step to undo may come after the code that
 # catches it. The exception is raised once no step has run for this long.
 _IDLE_SECONDS = 5.0
-# This applies instead if every other branch has created children, and is probably awaiting them.
+# The wait is shorter if each remaining branch has created tasks that are still unfinished. Such a
+# branch is probably inside a gather(), where it cannot move until the exception is raised.
 _IDLE_SECONDS_OF_CREATORS = 1.0
 
 # The branch of the calling code. It is None outside a tracked handler, and inside a step's
@@ -49,7 +53,8 @@ class _Branch:
         self.job, self.tree, self.parent = job, tree, parent
         self.depth: int = parent.depth + 1 if parent else 0
         # The failed steps that this branch has seen, by the C library's number (handle) for each.
-        self.failures: set[int] = set(parent.failures) if parent else tree.failures
+        # A child starts with a copy. The handler's own branch shares its set with untracked code.
+        self.failures: set[int] = set(parent.failures) if parent else tree.root_failures
         self.children: set[_Branch] = set()  # those that have not ended
         self.has_steps = False  # whether it, or a child that has ended, has begun a step
 
@@ -133,7 +138,7 @@ class Branches:
     """The branches of one run. Outside tracked(), all code counts as the handler's own task."""
 
     def __init__(self, running_steps: set[asyncio.Future[None]]) -> None:
-        self.failures: set[int] = set()  # handles of the steps whose failure the handler has seen
+        self.root_failures: set[int] = set()  # the `failures` of the handler's own branch
         self.unfinished: set[_Branch] = set()  # without the handler's own
         self.is_undoing = False  # whether this run only serves to reach an undo; set by steps.py
         self._is_tracked = False
@@ -157,23 +162,29 @@ class Branches:
         branch = current_branch.get()
         return branch if branch and branch.tree is self else None
 
-    def note_failure(self, handle: int) -> None:
+    def _failures_seen_by_caller(self) -> set[int]:
         branch = self._current()
-        (branch.failures if branch else self.failures).add(handle)
+        return branch.failures if branch else self.root_failures
+
+    def note_failure(self, handle: int) -> None:
+        self._failures_seen_by_caller().add(handle)
 
     def begin_step(self, job: Job) -> None:
-        """Marks the failures that the calling code has seen as caught. Any thread may call it."""
+        """Notes that the calling code begins a step, and so has caught the failures it has seen.
+
+        Any thread may call it.
+        """
         self._idle_seconds = 0
         if branch := self._current():
             branch.has_steps = True
         if self._is_tracked:
-            job._steps_caught(tuple(branch.failures if branch else self.failures))
+            job._steps_caught(tuple(self._failures_seen_by_caller()))
 
     async def delay_in_step(self, job: Job, error: BaseException) -> None:
         """Delays a step's exception at the step, if the end of the branch would be too late.
 
-        That is so if the branch has children, which the exception could cancel on its way out, for
-        example by leaving a TaskGroup. Only a job that is being undone is affected.
+        Suppose that a step raises inside `async with TaskGroup()`. Leaving that block would cancel
+        the branch's children, one of which may be on its way to the undo.
         """
         branch = self._current()
         if not self.is_undoing:
@@ -183,12 +194,13 @@ class Branches:
             await self.delay(job, branch, error)
 
     async def delay(self, job: Job, branch: _Branch | None, error: BaseException) -> None:
-        """Returns when the caller may raise `error`.
+        """Waits until this run's undo has ended, or no branch seems to be approaching the undo.
 
-        That is when this run's undo has ended, or no other branch seems to be on its way to it.
+        The caller then raises `error`.
         """
-        # Exceptions of deeper branches are raised first. At the same depth, a failure precedes
-        # Suspended (which is not an Exception), because the handler may catch it and continue.
+        # Exceptions of deeper branches are raised first. At the same depth, a failure goes first,
+        # because the handler may catch it and continue to the undo. Suspended, which is not an
+        # Exception, would only end the run.
         priority = branch.depth if branch else 0, isinstance(error, Exception)
         released = asyncio.Event()
         self._delayed[released] = _DelayedError(branch, priority)
@@ -223,16 +235,20 @@ class Branches:
             return []
         if _has_ended_run(job):
             return list(self._delayed)
-
-        delayed = {branch for branch, _ in self._delayed.values()}
-        others = self.unfinished - delayed
-        has_untracked_task = None in delayed
-        may_reach_undo = has_untracked_task or any(not branch.children for branch in others)
-        idle_limit = _IDLE_SECONDS if may_reach_undo else _IDLE_SECONDS_OF_CREATORS
-        if self._idle_seconds < idle_limit:
+        if self._idle_seconds < self._idle_limit():
             return []
         highest = max(priority for _, priority in self._delayed.values())
         return [event for event, (_, priority) in self._delayed.items() if priority == highest]
+
+    def _idle_limit(self) -> float:
+        """Returns how many seconds to wait for another branch to begin a step."""
+        delayed_branches = {error.branch for error in self._delayed.values()}
+        if None in delayed_branches:  # a task is not tracked, so there may be unknown others
+            return _IDLE_SECONDS
+        remaining = self.unfinished - delayed_branches
+        if all(branch.children for branch in remaining):
+            return _IDLE_SECONDS_OF_CREATORS
+        return _IDLE_SECONDS
 
 
 def is_replaying_to_undo(job: Job) -> bool:

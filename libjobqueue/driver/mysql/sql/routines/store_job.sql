@@ -4,10 +4,16 @@
 -- push_procedure.sql, which make the push atomic. Because a function calls this procedure, it must
 -- neither control transactions nor return a result set.
 --
--- The journal is a table of events for the coordinator, the code in the workers that applies limits
--- and advances batches and chains. A deferred push only leaves a message there, from which the
--- coordinator pushes the job after the commit. A push with a unique key is always deferred or uses
--- the store's own connection, so there is no parameter for a key.
+-- The steps are:
+--   1. Refuse the job if its id is in use.
+--   2. Refuse it if the queue is full.
+--   3. Keep it from overtaking the other jobs of its group.
+--   4. Write its row.
+--   5. Report it in jobqueue_journal if necessary. That table holds events for the coordinator, the
+--      code in the workers that applies limits and advances batches and chains.
+--
+-- A deferred push skips all steps. It only leaves a message in the journal, from which the
+-- coordinator pushes the job after the commit. Unique keys are checked then, and never here.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
@@ -22,7 +28,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_group VARBINARY(128),
     -- Whether the end of the job is reported in the coordinator's journal.
     p_journaled BOOLEAN,
-    -- The push options `track` and `idempotent_for`.
+    -- Whether the job's result is kept, and for how long its id stays in use after it has ended.
     p_tracked BOOLEAN,
     p_dedup_ms BIGINT,
     p_header LONGBLOB,
@@ -41,10 +47,12 @@ store: BEGIN
         WHEN p_group IS NULL THEN {STATE_READY}
         ELSE {STATE_BLOCKED} END;
     DECLARE v_due BIGINT DEFAULT IF(v_state = {STATE_DELAYED}, v_available_at, NULL);
+    -- Sorts blocked jobs by group. Jobs that go ahead of their group lack the zero byte.
     DECLARE v_block_key VARBINARY(129)
         DEFAULT IF(v_state = {STATE_BLOCKED}, CONCAT(p_group, X'00'), X'');
     -- The existing job that has the same id. v_seq is its primary key, or NULL if there is none.
     DECLARE v_seq, v_snapshot_seq, v_old_keep_until, v_old_expires_at BIGINT;
+    -- v_old_needs_entry: it is a dead job of a batch or chain, so its removal must be journaled.
     DECLARE v_old_needs_entry, v_old_has_attachments BOOLEAN;
     DECLARE v_old_queue, v_old_group VARBINARY({LANE_MAX});
     DECLARE v_old_header LONGBLOB;
@@ -62,10 +70,8 @@ store: BEGIN
         LEAVE store;
     END IF;
 
-    -- The id of a job whose retention has ended may be used again. That job's row is locked and
-    -- overwritten, because deleting and inserting the same id would take gap locks. A dead job's
-    -- row in jobqueue_expiry is locked first, which makes maintenance skip the job instead of
-    -- trying to delete it.
+    -- 1. Look for a job with the id. The id may be used again if that job has expired. A done job
+    -- expires at `due`, and a dead one at keep_until. For unfinished jobs, the expiry time is NULL.
     SELECT seq, keep_until, IF(state_or_worker = {STATE_DONE}, due, keep_until)
     INTO v_seq, v_old_keep_until, v_old_expires_at
     FROM jobqueue_job WHERE id = p_id;
@@ -73,6 +79,7 @@ store: BEGIN
         -- That read came from the snapshot. Read the row again with a lock, which leaves v_seq NULL
         -- if the job has been deleted since.
         SET v_snapshot_seq = v_seq, v_seq = NULL;
+        -- Locking a dead job's row in jobqueue_expiry keeps maintenance from trying to delete it.
         IF v_old_keep_until IS NOT NULL THEN
             SELECT keep_until INTO v_old_keep_until
             FROM jobqueue_expiry WHERE keep_until = v_old_keep_until AND seq = v_snapshot_seq
@@ -85,20 +92,22 @@ store: BEGIN
         FROM jobqueue_job WHERE seq = v_snapshot_seq
         FOR UPDATE;
     END IF;
+    -- The job exists, and its expiry time is in the future or NULL.
     IF v_seq IS NOT NULL AND (v_old_expires_at <= v_now) IS NOT TRUE THEN
         SET p_result = 'duplicate';
         LEAVE store;
     END IF;
 
-    -- The free space is estimated as its value at the last count, minus the jobs pushed since
-    -- (jobqueue_size_delta). The queue is counted only if none is left.
+    -- 2. Counting a queue is slow. Its free space is therefore estimated as the value at the last
+    -- count, minus the jobs pushed since. The jobs are counted only if the estimate says "full".
     SELECT capacity, remaining INTO v_capacity, v_remaining
     FROM jobqueue_capacity WHERE queue = p_queue;
     IF v_capacity > 0 THEN
         SELECT v_remaining - IFNULL(SUM(added), 0) INTO v_remaining
         FROM jobqueue_size_delta WHERE queue = p_queue;
         IF v_remaining <= 0 THEN
-            -- Cancelled jobs occupy no capacity.
+            -- Count the jobs in every state but done. For a reserved job, state_or_worker is the
+            -- number of its worker. Cancelled jobs are stored as dead, but occupy no capacity.
             SELECT v_capacity - COUNT(*) + (
                 SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
                 WHERE queue = p_queue AND category = {CATEGORY_CANCELLED}
@@ -115,10 +124,10 @@ store: BEGIN
         END IF;
     END IF;
 
-    -- If the clock was set back, the group has blocked jobs with a time in the future. This job
-    -- takes the latest such time so as not to overtake them. That is skipped under SERIALIZABLE,
-    -- where the read would block other pushes. MariaDB executes only the first versioned comment,
-    -- and MySQL only the second.
+    -- 3. If the clock was set back, the group has blocked jobs with a time in the future. This job
+    -- takes the latest such time so as not to overtake them. The step is skipped under
+    -- SERIALIZABLE, where the read would block other pushes. MariaDB executes only the first
+    -- versioned comment, and MySQL only the second.
     IF v_state = {STATE_BLOCKED} AND
         /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
     THEN
@@ -128,7 +137,8 @@ store: BEGIN
             AND `rank` = p_rank AND available_at > v_now;
     END IF;
 
-    -- Insert the job, or overwrite the expired job that has its id.
+    -- 4. Insert the job, or overwrite the expired job and reset its other columns. Deleting that
+    -- job and inserting the same id would take gap locks, which block other pushes.
     IF v_seq IS NULL THEN
         INSERT INTO jobqueue_job
         SET id = p_id, queue = p_queue, name = p_name, version = p_version, `rank` = p_rank,
@@ -138,6 +148,7 @@ store: BEGIN
             group_name = p_group, block_key = v_block_key, header = p_header, body = p_body;
     ELSE
         IF v_old_has_attachments THEN
+            -- Deletes the saved steps and signals of the job v_seq (queries/common.sql).
             {delete_attachments};
         END IF;
         UPDATE jobqueue_job
@@ -158,7 +169,7 @@ store: BEGIN
         INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
     END IF;
 
-    -- Tell the coordinator that the overwritten dead job is gone, and that the new job is blocked.
+    -- 5. Report that the overwritten dead job is gone, and that the new job waits for its limits.
     IF v_old_needs_entry THEN
         INSERT INTO jobqueue_journal
         SET queue = v_old_queue, kind = {JOURNAL_CHANGE}, group_name = v_old_group,
