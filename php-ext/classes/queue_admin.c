@@ -52,6 +52,7 @@ static zend_result read_duration(const jobq_parameter *parameter, uint32_t posit
     char name[32];
     double seconds;
     bool is_null;
+    /* If `value` is a DateInterval, this replaces it with its number of seconds. */
     php_jobq_accept_interval(EG(current_execute_data), position);
     if (zend_parse_parameter(0, position, value, parameter->is_nullable ? "d!" : "d", &seconds,
                              &is_null) == FAILURE) {
@@ -98,7 +99,7 @@ static zend_result read_argument(operation_call *call, const jobq_parameter *par
         out->integer = Z_TYPE_P(value) == IS_TRUE;
         return out->integer || Z_TYPE_P(value) == IS_FALSE ? SUCCESS
                                                            : reject_type(position, "bool", value);
-    case JOBQ_ARGUMENT_EXACT_INT: /* not coerced, because 0.9 would become 0, or "unlimited" */
+    case JOBQ_ARGUMENT_EXACT_INT: /* not coerced: 0.9 would become 0, which means unlimited */
         return Z_TYPE_P(value) == IS_LONG ? read_int(parameter, position, value, out)
                                           : reject_type(position, "int", value);
     case JOBQ_ARGUMENT_INT:
@@ -165,8 +166,9 @@ static void end_call(operation_call *call)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Sets the method's return value or throws the operation's error, and frees the document. After an
- * error, the document is NULL or has further properties for the exception, such as `ids`. */
+/* Sets the method's return value or throws the operation's error. After an error, the document is
+ * NULL or has further properties for the exception, such as `ids`. Reading the document frees
+ * it. */
 static void return_or_throw(int rc, jobq_document *document, zval *return_value)
 {
     zend_string *name;
@@ -198,6 +200,11 @@ ZEND_FUNCTION(jobqueue_administer)
     end_call(&call);
 }
 
+/* ---- Queue::wait() --------------------------------------------------------------------------- */
+
+enum { WAIT_ID, WAIT_TIMEOUT }; /* the indexes of its arguments */
+enum { WAIT_INTERVAL_MS = 1000 };
+
 /* Runs PHP's pending signal handlers and timeout, which the VM only checks between opcodes. */
 static void run_interrupts(zend_execute_data *execute_data)
 {
@@ -222,42 +229,46 @@ static void set_wait_timeout_message(const char *id, double timeout)
     zend_string_release(message);
 }
 
-/* Waits for a job or flow to finish, by repeating the library's operation with a timeout of at most
- * a second. That returns JOBQ_EPENDING if it has timed out. PHP's signal handlers run between the
- * calls. With one long wait, a signal that arrived just before it would be delayed until its
- * end. */
+/* Repeats the library's wait operation with a short timeout, and runs PHP's signal handlers between
+ * the calls. With a single long call, a signal that arrived just before the call would not be
+ * handled until the wait was over. Stops if a handler throws. */
+static void wait_in_intervals(operation_call *call, int64_t timeout_ms,
+                              zend_execute_data *execute_data, zval *return_value)
+{
+    const double timeout = (double)timeout_ms / 1000.0;
+    const double deadline = php_jobq_now() + timeout;
+    while (!EG(exception)) {
+        jobq_document *document;
+        const double remaining = deadline - php_jobq_now();
+        call->arguments[WAIT_TIMEOUT].integer =
+            remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, WAIT_INTERVAL_MS);
+        const int rc = jobq_operation_run(call->operation, call->queue, call->arguments, &document);
+        if (rc != JOBQ_EPENDING) {
+            return_or_throw(rc, document, return_value);
+            return;
+        }
+        if (remaining <= 0) {
+            php_jobq_throw_last();
+            set_wait_timeout_message(call->arguments[WAIT_ID].string, timeout);
+            return;
+        }
+        run_interrupts(execute_data);
+    }
+}
+
+/* Waits for a job or a flow (a chain, batch or graph) to finish. */
 ZEND_METHOD(JobQueue_Queue, wait)
 {
     operation_call call;
-    jobq_document *document;
-    enum { ARGUMENT_ID, ARGUMENT_TIMEOUT };
-    begin_call(&call, execute_data); /* after a failure, the pending exception skips the loop */
-    /* This argument is the caller's total timeout at first. The loop overwrites it for each
-     * call. */
-    int64_t *timeout_argument_ms = &call.arguments[ARGUMENT_TIMEOUT].integer;
-
-    /* A test has no worker to wait for, so its jobs are run now. */
-    if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *timeout_argument_ms > 0 && !EG(exception)) {
-        php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
-        *timeout_argument_ms = 0;
-    }
-
-    const double timeout = (double)*timeout_argument_ms / 1000.0,
-                 deadline = php_jobq_now() + timeout;
-    while (!EG(exception)) {
-        const double remaining = deadline - php_jobq_now();
-        *timeout_argument_ms = remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, 1000);
-        const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
-        if (rc != JOBQ_EPENDING) {
-            return_or_throw(rc, document, return_value);
-            break;
+    if (begin_call(&call, execute_data) == SUCCESS) {
+        int64_t timeout_ms = call.arguments[WAIT_TIMEOUT].integer;
+        /* An application's test has no worker to wait for. The test helper has registered a
+         * callback that runs the queued jobs now. */
+        if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && timeout_ms > 0) {
+            php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
+            timeout_ms = 0;
         }
-        if (remaining > 0) {
-            run_interrupts(execute_data);
-        } else {
-            php_jobq_throw_last();
-            set_wait_timeout_message(call.arguments[ARGUMENT_ID].string, timeout);
-        }
+        wait_in_intervals(&call, timeout_ms, execute_data, return_value);
     }
     end_call(&call);
 }

@@ -88,16 +88,23 @@ final class RetryCommand extends Base
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
-        $driver = Queue::of($this->laravel, $row->connection);
+        $driver = Queue::of($this->laravel, $row->connection); // null for other queue drivers
         $batchId = $driver ? JobOptions::batchIdOf($row->payload) : null;
         $isBatchCancelled = $batchId && $this->laravel[BatchRepository::class]->find($batchId)?->cancelled();
-        if (!$isBatchCancelled || $this->failedWhileUndoing($row)) {
-            return $this->requeue($driver, $row);
+        if ($isBatchCancelled && !$this->failedWhileUndoing($row)) {
+            return $this->requeueInCancelledBatch($driver, $row, $batchId);
         }
+
+        return $this->requeue($driver, $row);
+    }
+
+    /** Like requeue(), but throws a ValueError unless --force was given. */
+    private function requeueInCancelledBatch(Queue $driver, object $row, string $batchId): bool
+    {
         if (!$this->option('force')) {
             throw new \ValueError("cannot retry job \"$row->id\": " . Batches::refusal($batchId));
         }
-        // The store also refuses to retry the jobs of a cancelled batch. Null lifts that, for this one retry.
+        // The store keeps a message with which it refuses all retries in this batch. Remove it during this retry.
         QueueInternals::refuseBatchRetries($driver->native(), $batchId, null);
         try {
             return $this->requeue($driver, $row);
@@ -106,7 +113,10 @@ final class RetryCommand extends Base
         }
     }
 
-    /** Whether the job failed while reversing its steps (see HasSteps). It has to finish, even in a cancelled batch. */
+    /**
+     * Whether the job failed while compensating for its earlier work, such as refunding a charge (see HasSteps). The
+     * compensation has to finish, even in a cancelled batch.
+     */
     private function failedWhileUndoing(object $row): bool
     {
         $id = json_decode($row->payload, true)[Job::DEAD_ID_FIELD] ?? $row->id;
@@ -114,24 +124,33 @@ final class RetryCommand extends Base
         return (new FailedJobs($this->laravel))->findDead($id)?->reason === 'undo_failed';
     }
 
-    /** Puts the job back on its queue, with the result of retry(). $driver is null for other queue drivers. */
+    /** Puts the job back on its queue. Returns false if another client has retried or deleted it meanwhile. */
     private function requeue(?Queue $driver, object $row): bool
     {
-        // FailedJobs has made this row from a dead job, so it is not from a table.
+        // This $row only describes a dead job in the store, so there is nothing to delete from failed_jobs.
         if (isset($row->isDeadJob)) {
             return $driver->retryDead($row->id);
         }
+
         $failer = $this->laravel['queue.failer'];
-        if ($driver) {
-            $payload = $this->refreshRetryUntil($this->resetAttempts($row->payload));
-            if (!$driver->retryPayload($payload, $row->queue, hasRecord: fn() => (bool) $failer->find($row->id))) {
-                return false;
-            }
-        } else {
+        if (!$driver) {
+            // The job belongs to another queue driver, so do what Laravel's command does.
             $this->retryJob($row);
+            $failer->forget($row->id);
+
+            return true;
         }
-        if ($driver && $failer instanceof FailedJobTable) {
-            $failer->forgetRow($row->id); // forget() would also delete the job if it has already failed again.
+
+        // retryPayload() requeues the dead job. If the store no longer has the job, it pushes the payload instead,
+        // provided that no other client has removed the row from failed_jobs.
+        $payload = $this->refreshRetryUntil($this->resetAttempts($row->payload));
+        $rowExists = fn() => (bool) $failer->find($row->id);
+        if (!$driver->retryPayload($payload, $row->queue, hasRecord: $rowExists)) {
+            return false;
+        }
+        if ($failer instanceof FailedJobTable) {
+            // Our provider's forget() also deletes the dead job, which would lose a job that has just failed again.
+            $failer->forgetRow($row->id);
         } else {
             $failer->forget($row->id);
         }

@@ -5,18 +5,21 @@
  * not been enqueued yet, the results, and the first error. The steps are:
  *
  * 1. Remove those copies for each matching member, and mark the member as erased.
- * 2. "Discard" each flow that has no other members, or whose members are the child jobs of an
- *    erased job. A discarded flow starts nothing more. Its callbacks or child jobs are erased too.
- * 3. After erase.c has deleted the jobs, delete the discarded flows. For the other flows, report
- *    the jobs that depended on an erased one.
+ * 2. Discard each flow that has no other members. A discarded flow starts nothing more, and its
+ *    callbacks are erased too. The child jobs that one parent job starts also form a flow. If the
+ *    parent is erased, that flow is discarded and all its members are erased.
+ * 3. After erase.c has deleted the jobs, delete the discarded flows. For the other flows, report to
+ *    the operator which jobs depended on an erased one.
  *
- * A flow's records are keys of its "home" queue: a summary with its state, a node with the payload
- * and dependents of each member, and an outline of its structure (orchestration/flows/format.h).
+ * For example, erasing Ann deletes a chain that only processes her order. A batch that mails all
+ * customers remains, and loses only the payload or result of the job for Ann.
  *
- * In a node, `push` is the encoded job, and is empty once that job has been enqueued. Members are
- * identified by an index, and the flow's callbacks have the indexes from JOBQ__FIRST_CALLBACK_INDEX
- * on. A flow has a `parent` if its members are the child jobs of another job. To "report" something
- * is to tell the operator that it was not erased.
+ * A flow is stored in the key-value map of one queue, its `home` (orchestration/flows/format.h):
+ *
+ *   summary  the flow's state, counters and first error
+ *   nodes    for each member or callback, the job to enqueue and the members that wait for it
+ *   results  for each member that has ended, its result
+ *   outline  for each member, its queue and the members that it waits for
  */
 #include "api/admin/erase_flows.h"
 
@@ -33,10 +36,10 @@ typedef struct jobq__erased_member {
     struct jobq__erased_member *next;
     jobq_slice job_id;
     jobq__flow_link flow;
-    int64_t index;
+    int64_t index;     /* its number in the flow; callbacks start at JOBQ__FIRST_CALLBACK_INDEX */
     bool is_committed; /* its erasure has been written to its flow */
     /* Set by erase_member: */
-    bool is_first_failure;   /* the callback `catch` may have its error */
+    bool is_first_failure;   /* the flow passes this member's error to its `catch` callback */
     bool parent_has_outcome; /* the parent job has received its result or error */
     bool has_dependents;     /* other members still wait for it */
 } erased_member;
@@ -58,18 +61,43 @@ static bool copy_to_arena(jobq__erasure *erasure, jobq_slice *bytes)
     return bytes->p != NULL;
 }
 
+/* A node keeps its encoded job, including the payload, only until the job is enqueued. */
+static bool has_unqueued_job(jobq__node node)
+{
+    return node.push.n > 0;
+}
+
+static bool has_parent_job(const jobq__flow_summary *summary)
+{
+    return summary->parent.p != NULL;
+}
+
+/* Counts the members that the flow was created with, and those that its jobs have added. */
+static int64_t member_count(const jobq__flow_summary *summary)
+{
+    return summary->created + summary->added;
+}
+
+/* Makes erase.c delete this job, if it exists, even though it does not match the filter. */
+static int add_job_to_erase(jobq__erasure *erasure, const char *id)
+{
+    return jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
+}
+
 /* ---- members --------------------------------------------------------------------------------- */
 
+/* Adds a matching job to erasure->members if it belongs to a flow. A job is exempt while a
+ * compensation (an undo, such as a refund) may still need its data. */
 int jobq__erasure_add_member(jobq__erasure *erasure, const jobq_info *job)
 {
     const char *flow = jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL);
     const int64_t index = flow ? jobq__member_index(jobq__slice_text(flow), job->record->id) : -1;
-    const int stays = jobq__erasure_keep_for_undos(erasure, job);
+    const int exempt = jobq__erasure_keep_for_undos(erasure, job);
     erased_member *member;
 
-    if (stays < 0)
-        return stays;
-    if (stays || index < 0 || erasure->run->action->dry_run)
+    if (exempt < 0)
+        return exempt;
+    if (exempt || index < 0 || erasure->run->action->dry_run)
         return 0;
 
     member = jobq__arena_alloc(&erasure->arena, sizeof(*member));
@@ -98,13 +126,14 @@ static void erase_member(jobq__txn *txn, erased_member *member)
     member->has_dependents = node.dependents.n > 0;
     member->parent_has_outcome = summary.is_reported;
     member->is_first_failure = jobq__slice_equal(summary.failure.job_id, member->job_id);
-    if (node.push.n > 0)
+
+    if (has_unqueued_job(node))
         jobq__node_put(txn, flow, member->index, (jobq__node){.dependents = node.dependents});
     if (member->index < JOBQ__FIRST_CALLBACK_INDEX)
         jobq__member_result_put(txn,
                                 jobq__member_result_key(txn, flow, member->flow.key, member->index),
                                 jobq__slice_text(JOBQ__RESULT_OF_ERASED));
-    if (summary.parent.p)
+    if (has_parent_job(&summary)) /* such a flow keeps each member's error for the parent */
         jobq__txn_delete(txn, jobq__member_failure_key(txn, flow, member->index));
     if (member->is_first_failure) {
         summary.failure.error = jobq__slice_text("the job was deleted");
@@ -140,15 +169,15 @@ static void erase_members(jobq__txn *txn, void *first)
 
 /* Adds a callback to the jobs to erase. Its id depends on its queue, which the flow does not
  * record, so this adds the id that it would have in each queue. */
-static int add_callback_ids(jobq__erasure *erasure, jobq_slice flow, int which)
+static int add_callback_ids(jobq__erasure *erasure, jobq_slice flow, int callback)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
     int rc = 0;
 
     for (const jobq_record *listed = erasure->queues.first; listed && rc == 0;
          listed = listed->next) {
-        jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + which, listed->queue, id);
-        rc = jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
+        jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + callback, listed->queue, id);
+        rc = add_job_to_erase(erasure, id);
     }
     return rc;
 }
@@ -171,7 +200,8 @@ static int commit_new_members(jobq__erasure *erasure)
     return rc;
 }
 
-/* Compares a flow's copy of a job with the filter, and notes the job if it matches. */
+/* Compares a flow's copy of a job with the filter. A match is added to erasure->in_flows, the ids
+ * of the jobs found in this way, and to the members to erase. */
 static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
 {
     const char *queue = erasure->selection.filter.queue;
@@ -185,6 +215,7 @@ static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
     if (!job)
         return jobq__error_nomem();
 
+    /* The filter can also test a job's age and result, which the flow stores apart from the job. */
     record = *job->record;
     record.enqueued_at_ms = found->created_at_ms;
     record.stored_result = found->stored_result;
@@ -212,6 +243,8 @@ static int search_key(void *context, jobq_slice home, jobq_kv item)
     return rc;
 }
 
+/* Searches the nodes and results of all flows, and erases those that match. This finds the members
+ * that are in no queue, because they are not enqueued yet or have ended. */
 int jobq__erasure_search_flows(jobq__erasure *erasure)
 {
     const int rc = jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA,
@@ -239,9 +272,8 @@ static int count_if_erased_or_skipped(void *count, jobq_slice home, jobq_kv item
     return 0;
 }
 
-/* Sets `must_discard` if all members are erased or skipped, and the flow's creator will store no
- * more (`is_sealed`). The members are those it was `created` with, and those `added` by its
- * jobs. */
+/* Sets `must_discard` if all members are erased or skipped. The flow must also be sealed, which
+ * means that the application has finished storing its members. */
 static int decide_whether_to_discard(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;
@@ -256,9 +288,17 @@ static int decide_whether_to_discard(jobq__erasure *erasure, examined_flow *flow
     rc = txn.error ? txn.error
                    : jobq__each_key(erasure->store, flow->home, results, count_if_erased_or_skipped,
                                     &gone);
-    flow->must_discard = summary->is_sealed && gone >= summary->created + summary->added;
+    flow->must_discard = summary->is_sealed && gone >= member_count(summary);
     jobq__txn_free(&txn);
     return rc;
+}
+
+/* Any flow of child jobs may be affected, because its parent may yet turn out to be erased. A flow
+ * that is already discarded was left behind by an earlier erasure. */
+static bool may_be_affected(jobq__erasure *erasure, const jobq__flow_summary *summary)
+{
+    return has_parent_job(summary) || summary->is_discarded ||
+           jobq__id_set_has(&erasure->changed_flows, summary->id);
 }
 
 /* Called for each flow's summary. Adds the flow to erasure->flows if the erasure may affect it. */
@@ -273,8 +313,7 @@ static int examine_flow(void *context, jobq_slice home, jobq_kv item)
         !jobq__flow_summary_decode(jobq__slice_text(id), item.value, &summary) ||
         summary.kind == JOBQ_FLOW_UNKNOWN)
         return 0;
-    if (!summary.parent.p && !summary.is_discarded &&
-        !jobq__id_set_has(&erasure->changed_flows, summary.id))
+    if (!may_be_affected(erasure, &summary))
         return 0;
 
     flow = jobq__arena_alloc(&erasure->arena, sizeof(*flow));
@@ -285,12 +324,15 @@ static int examine_flow(void *context, jobq_slice home, jobq_kv item)
     /* Decode it again, so that the summary points into the lasting copy. */
     jobq__flow_summary_decode(summary.id, item.value, &flow->summary);
     erasure->flows = flow;
-    return summary.parent.p || summary.is_discarded ? 0 : decide_whether_to_discard(erasure, flow);
+    if (has_parent_job(&summary) || summary.is_discarded)
+        return 0; /* discard_flows handles these, whatever their members' results */
+    return decide_whether_to_discard(erasure, flow);
 }
 
-/* Replaces the flow's summary with one that says that it has already ended and informed its parent.
- * No member starts after that (flows/start_check.h). An ordinary cancellation would instead trigger
- * callbacks, wake the parent, and run the members' `failed` callbacks. */
+/* Marks the flow as cancelled and finished, so that no further member starts (flows/start_check.h).
+ * `is_reported` pretends that a parent job has already received the outcomes. An ordinary
+ * cancellation is unsuitable, because it would trigger the flow's callbacks, wake the parent, and
+ * run the members' `failed` callbacks. */
 static void store_discarded(jobq__txn *txn, void *user_data)
 {
     const examined_flow *flow = user_data;
@@ -298,7 +340,7 @@ static void store_discarded(jobq__txn *txn, void *user_data)
 
     if (!jobq__flow_summary_get(txn, flow->summary.id, &summary))
         return;
-    jobq__flow_alias_release(txn, &summary);
+    jobq__flow_alias_release(txn, &summary); /* frees the id that the application chose */
     jobq__txn_delete(txn, jobq__flow_unfinished_key(txn, summary.id));
     jobq__flow_summary_put(txn, &(jobq__flow_summary){.id = summary.id,
                                                       .name = summary.name,
@@ -325,9 +367,9 @@ static int add_child_ids(jobq__erasure *erasure, const jobq__flow_summary *summa
     int rc = 0;
 
     while (jobq__flow_next_queue(&queues, &queue)) {
-        for (int64_t i = 0; i < summary->created + summary->added && rc == 0; i++) {
+        for (int64_t i = 0; i < member_count(summary) && rc == 0; i++) {
             jobq__member_id(summary->id, jobq__member_index_at(summary, i), queue, id);
-            rc = jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
+            rc = add_job_to_erase(erasure, id);
         }
     }
     return rc;
@@ -340,10 +382,10 @@ static int discard_flow(jobq__erasure *erasure, examined_flow *flow)
                  : jobq__txn_run(erasure->store, flow->home, store_discarded, flow);
 
     flow->is_discarded = true;
-    if (rc == 0 && flow->summary.parent.p)
+    if (rc == 0 && has_parent_job(&flow->summary))
         return add_child_ids(erasure, &flow->summary);
-    for (int which = 0; which < JOBQ_FLOW_CALLBACKS && rc == 0; which++)
-        rc = add_callback_ids(erasure, flow->summary.id, which);
+    for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS && rc == 0; callback++)
+        rc = add_callback_ids(erasure, flow->summary.id, callback);
     return rc;
 }
 
@@ -356,7 +398,7 @@ static int discard_flows(jobq__erasure *erasure)
 
     for (examined_flow *flow = erasure->flows; flow; flow = flow->next)
         flow->must_discard |=
-            flow->summary.parent.p && jobq__erasure_has_job(erasure, flow->summary.parent);
+            has_parent_job(&flow->summary) && jobq__erasure_has_job(erasure, flow->summary.parent);
     for (examined_flow *flow = erasure->flows; flow && result >= 0; flow = flow->next) {
         if (flow->must_discard && !flow->is_discarded) {
             const int rc = discard_flow(erasure, flow);
@@ -367,6 +409,7 @@ static int discard_flows(jobq__erasure *erasure)
     return result;
 }
 
+/* Completes step 1, and performs step 2. */
 int jobq__erasure_prepare_flows(jobq__erasure *erasure)
 {
     int rc = commit_new_members(erasure);
@@ -400,21 +443,31 @@ static void delete_page(jobq__txn *txn, void *user_data)
     flow->is_deleted = !page.more;
     if (flow->is_deleted) {
         jobq__txn_delete(txn, jobq__flow_summary_key(txn, id));
-        jobq__txn_delete(txn, jobq__flow_damage_key(txn, id));
+        jobq__txn_delete(txn, jobq__flow_damage_key(txn, id)); /* a note for `jobqueue doctor` */
     }
 }
 
-/* Whether the flow has a callback that counts as triggered but was never enqueued. That happens
- * because an erasure runs no callbacks. */
+static int delete_flow(jobq__erasure *erasure, examined_flow *flow)
+{
+    int rc = 0;
+
+    while (rc == 0 && !flow->is_deleted)
+        rc = jobq__txn_run(erasure->store, flow->home, delete_page, flow);
+    return rc;
+}
+
+/* Whether one of the flow's callbacks has become due (its bit is in `triggered`) but was never
+ * enqueued. That happens if the erasure of a member ends the flow, because an erasure runs no
+ * callbacks. */
 static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
 
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return false;
-    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
-        if ((summary.triggered & (1 << which)) &&
-            jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + which).push.n > 0)
+    for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS; callback++)
+        if ((summary.triggered & (1 << callback)) &&
+            has_unqueued_job(jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + callback)))
             return true;
     return false;
 }
@@ -425,8 +478,8 @@ static bool has_waiting_dependent(jobq__txn *txn, const erased_member *member)
     const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
 
     for (int64_t i = 0; (size_t)i < dependents.n / JOBQ__DEPENDENT_SIZE; i++)
-        if (jobq__node_get(txn, member->flow.id, jobq__dependent_at(dependents, i).index).push.n >
-            0)
+        if (has_unqueued_job(
+                jobq__node_get(txn, member->flow.id, jobq__dependent_at(dependents, i).index)))
             return true;
     return false;
 }
@@ -462,9 +515,12 @@ static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_s
     return false;
 }
 
-/* Reports the members that followed an erased member, and may therefore have its data. An erasure
- * by tag needs no report, because they have inherited the tag unless they belong to someone else.
- * The outline is read, because a completed member has no node any more. */
+/* Reports the members that ran after an erased member. In the chain A, B, the job B may have
+ * received the result of A, and so may have the person's data without matching the filter.
+ *
+ * An erasure by tag needs no report: B has inherited the tag of A unless it belongs to someone
+ * else. The members of a batch do not depend on each other. This reads the outline, because a
+ * completed member has no node any more. */
 static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
                                        const jobq__flow_summary *summary)
 {
@@ -476,8 +532,9 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
     for (int64_t i = 0; i < summary->created && !txn->error; i++) {
         const jobq__outline_entry entry = jobq__outline_get(txn, flow, i);
 
-        if (!follows_erased_member(erasure, txn, flow, entry) ||
-            is_erased_or_skipped(
+        if (!follows_erased_member(erasure, txn, flow, entry))
+            continue;
+        if (is_erased_or_skipped(
                 jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
             continue;
         jobq__member_id(flow, i, entry.queue, id);
@@ -521,15 +578,17 @@ static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
     return rc == 0 && parent_has_outcome ? report_parent(erasure, flow) : rc;
 }
 
+/* Performs step 3. If some jobs could not be deleted (`has_remaining_jobs`), the discarded flows
+ * are left for the next erasure. */
 int jobq__erasure_finish_flows(jobq__erasure *erasure, bool has_remaining_jobs)
 {
     int rc = 0;
 
     for (examined_flow *flow = erasure->flows; flow && rc == 0; flow = flow->next) {
-        if (!flow->is_discarded && jobq__id_set_has(&erasure->changed_flows, flow->summary.id))
+        if (flow->is_discarded)
+            rc = has_remaining_jobs ? 0 : delete_flow(erasure, flow);
+        else if (jobq__id_set_has(&erasure->changed_flows, flow->summary.id))
             rc = report_flow(erasure, flow);
-        while (flow->is_discarded && !has_remaining_jobs && !flow->is_deleted && rc == 0)
-            rc = jobq__txn_run(erasure->store, flow->home, delete_page, flow);
     }
     return rc;
 }

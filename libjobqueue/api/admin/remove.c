@@ -6,9 +6,9 @@
  * 1. PHASE_PASSES. A "pass" scans the selected states once, and changes the matching jobs in
  *    batches. It misses a job that moves to a place that it has already read, so passes repeat
  *    until they find nothing. Jobs that were pushed later do not match, so the set only shrinks.
- * 2. PHASE_LATE_MEMBERS. A chain or graph enqueues its members only as it runs. Matching members
- *    that are not enqueued yet are reported as skipped. If nothing was skipped, further passes find
- *    the members that were enqueued just before that check.
+ * 2. PHASE_LATE_MEMBERS. In the chain A, B, the job B is in no queue until A has ended, so passes
+ *    cannot reach it. After phase 1, such jobs are looked up and reported as skipped. If nothing
+ *    was skipped, the passes run again, in case B was enqueued just before that lookup.
  * 3. PHASE_DONE_JOBS. Done jobs do not move, so one scan deletes them.
  * 4. PHASE_SUMMARIES deletes the matching "summaries", the entries in the history of done jobs.
  *
@@ -16,9 +16,9 @@
  *
  * Some jobs cannot be changed at once:
  *
- * - A "held" job is reserved but not running, for example because a worker has prefetched it. The
- *   passes continue until it has returned, has ended, or is reported as running by its worker,
- *   which takes up to two seconds.
+ * - A "held" job is briefly out of reach: a worker has prefetched it, or a transaction has locked
+ *   it. The passes continue until the job is available again, has ended, or is reported as running.
+ *   A worker takes up to two seconds to report that.
  * - A running job cannot be deleted. Cancelling it stores a request, which is soft (the handler is
  *   asked to stop) or hard (it is forced to).
  * - A job with "pending undos" has run steps that may need to be compensated, as in a saga. It is
@@ -61,12 +61,14 @@ enum {
 };
 enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
 enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS, PHASE_SUMMARIES };
+/* Scans and phases return 0 when they are complete, this value, or a negative error code. */
+enum { OUT_OF_TIME = 1 };
 
 /* The matching jobs of the current pass. */
 typedef struct {
     int64_t changed;    /* cancelled or deleted */
-    int64_t held;       /* also those that were listed as waiting, but locked or reserved by then */
-    int64_t awaited;    /* waited for like held jobs, but not reported as skipped if they stay */
+    int64_t held;       /* waited for, and reported as skipped if the wait times out */
+    int64_t may_return; /* reserved and waited for, but never reported as skipped */
     int64_t running;    /* selected, but not changed because they are running */
     int64_t with_undos; /* not deleted because they have pending undos */
 } pass_counts;
@@ -77,7 +79,7 @@ typedef struct {
     jobq_cancel_params cancellations[JOBQ__ACTION_BATCH];
     bool was_requested[JOBQ__ACTION_BATCH]; /* the job has this cancel request already */
     size_t count, bytes;
-    jobq__buf flow_queues; /* the queues whose flows are affected, one per line */
+    jobq__buf flow_queues; /* queue names for catch_up_flows, one per line */
     jobq__arena arena;
 } job_batch;
 
@@ -89,7 +91,7 @@ typedef struct {
     jobq_workers *workers; /* read once per pass, when first needed */
     char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE]; /* examples from this pass, or "" */
     char with_undos_id[JOBQ_ID_SIZE];                     /* likewise */
-    int64_t clock_ms; /* the monotonic time up to which waited_ms and empty_ms count */
+    int64_t clock_ms; /* when waited_ms and empty_ms were last updated (monotonic) */
 
     /* The deleted done jobs whose summaries remain, as an array of strings. */
     jobq__buf done_ids;
@@ -104,10 +106,16 @@ typedef struct {
     char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* within the current scan, or "" */
 } removal_state;
 
+static bool is_dry_run(const removal_state *removal)
+{
+    return removal->run->action->dry_run;
+}
+
 /* ---- batches --------------------------------------------------------------------------------- */
 
-/* Passes the cancellations on to the flows (chains, batches and graphs) and child jobs of these
- * queues, and empties the list. A worker would do that, but the queues may have none. */
+/* Makes the flows (chains, batches and graphs) of these queues react to the cancellations, for
+ * example by cancelling child jobs, and empties the list. Workers normally do this, but the queues
+ * may have no worker. */
 static void catch_up_flows(jobq__store *store, jobq__buf *queues)
 {
     for (const char *line = jobq__buf_text(queues); *line; line = strchr(line, '\n') + 1)
@@ -119,23 +127,24 @@ static void catch_up_flows(jobq__store *store, jobq__buf *queues)
 /* This and the next two functions return the number of affected jobs or an error code. */
 static int64_t cancel_batch(removal_state *removal)
 {
-    job_batch *b = &removal->batch;
-    const int rc = jobq__cancel_prepared(removal->run->queue->store, b->cancellations, b->count);
+    job_batch *batch = &removal->batch;
+    const int rc =
+        jobq__cancel_prepared(removal->run->queue->store, batch->cancellations, batch->count);
     int64_t affected = 0;
 
     if (rc < 0)
         return jobq__count_if_failed(removal->run->queue, rc);
-    for (size_t i = 0; i < b->count; i++) {
-        const int result = b->cancellations[i].result;
+    for (size_t i = 0; i < batch->count; i++) {
+        const int result = batch->cancellations[i].result;
         const bool is_locked_or_changed = result == JOBQ_ENOTFOUND;
         const bool is_reserved = result == JOBQ_EEXISTS;
 
         if (is_locked_or_changed || (is_reserved && !removal->selects_reserved))
             removal->found.held++;
-        else if (!b->was_requested[i]) /* otherwise it was counted with the request */
+        else if (!batch->was_requested[i]) /* a repeated request does not count again */
             affected++;
     }
-    catch_up_flows(removal->run->queue->store, &b->flow_queues);
+    catch_up_flows(removal->run->queue->store, &batch->flow_queues);
     return affected;
 }
 
@@ -153,12 +162,12 @@ static int64_t delete_jobs(removal_state *removal, const char *const *ids, size_
     if (affected < 0)
         return affected;
     for (size_t i = 0; i < n; i++)
-        if (results[i] == JOBQ_EINCOMPLETE) {
+        if (results[i] == JOBQ_EINCOMPLETE) { /* the job has pending undos */
             deletable--;
             removal->found.with_undos++;
             jobq__format(removal->with_undos_id, JOBQ_ID_SIZE, "%s", ids[i]);
         }
-    removal->found.held += deletable - affected;
+    removal->found.held += deletable - affected; /* reserved or locked since the scan */
     return affected;
 }
 
@@ -178,7 +187,7 @@ static int flush_batch(removal_state *removal)
 
     if (affected == 0)
         return 0;
-    if (!removal->run->action->dry_run)
+    if (!is_dry_run(removal))
         affected = removal->cancels ? cancel_batch(removal) : delete_batch(removal);
     removal->batch.count = removal->batch.bytes = 0;
     jobq__arena_reset(&removal->batch.arena);
@@ -196,115 +205,144 @@ static bool has_cancel_request(const removal_state *removal, const jobq_record *
            job->cancel >= (removal->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
 }
 
-/* Fills in the batch's next cancellation, and cancels the job's child jobs at once. They go first
- * so that a child in the same batch counts as cancelled with its parent. If the parent starts
- * before it is cancelled itself, it revives them. */
-static int cancel_children_and_prepare(removal_state *removal, const jobq_record *job)
+/* Cancels the jobs that this job has started and waits for. Returns whether there were any. */
+static bool cancel_children(const removal_state *removal, const jobq_record *job)
 {
-    const jobq_queue *queue = removal->run->queue;
-    const jobq__cancelled_job cancelled = jobq__cancelled_job_of(job);
-    const bool hard = removal->run->action->hard;
-    const bool has_children =
-        job->has_attachments && jobq__calls_withdraw(queue->store, &cancelled, job->id, hard);
-    const bool is_in_flow = job->journaled;
-    job_batch *b = &removal->batch;
+    const jobq__cancelled_job parent = jobq__cancelled_job_of(job);
 
-    if ((has_children || is_in_flow) &&
-        !jobq__lines_contain(jobq__slice(b->flow_queues.p, b->flow_queues.n), job->queue.p,
-                             job->queue.n))
-        jobq__buf_addf(&b->flow_queues, "%s\n", cancelled.queue);
-    b->was_requested[b->count] = has_cancel_request(removal, job);
-    b->cancellations[b->count] = (jobq_cancel_params){
-        .hard = hard, .skip_locked = true, .only_waiting = !removal->selects_reserved};
-    return jobq__cancel_prepare(job, queue->conf->s.keep_dead_ms, &b->arena,
-                                &b->cancellations[b->count]);
+    return job->has_attachments && jobq__calls_withdraw(removal->run->queue->store, &parent,
+                                                        job->id, removal->run->action->hard);
 }
 
-/* If the job has pending undos, asks a worker to run them and returns 1. Returns 0 if it has none
- * and must be cancelled with the batch, or an error code. */
-static int cancel_by_undoing(removal_state *removal, const jobq_record *job)
+static void add_flow_queue(jobq__buf *queues, jobq_slice queue)
 {
-    int rc = jobq__cancel_by_undoing(removal->run->queue->store, job, removal->run->action->hard,
-                                     /* no_wait */ true);
+    if (!jobq__lines_contain(jobq__slice(queues->p, queues->n), queue.p, queue.n))
+        jobq__buf_addf(queues, "%.*s\n", (int)queue.n, (const char *)queue.p);
+}
 
+/* Fills in the batch's next cancellation. It takes effect only if append_id follows. */
+static int prepare_cancellation(removal_state *removal, const jobq_record *job)
+{
+    job_batch *batch = &removal->batch;
+
+    batch->was_requested[batch->count] = has_cancel_request(removal, job);
+    batch->cancellations[batch->count] =
+        (jobq_cancel_params){.hard = removal->run->action->hard,
+                             .skip_locked = true,
+                             .only_waiting = !removal->selects_reserved};
+    return jobq__cancel_prepare(job, removal->run->queue->conf->s.keep_dead_ms, &batch->arena,
+                                &batch->cancellations[batch->count]);
+}
+
+/* If the job has pending undos, asks a worker to run them. Otherwise it sets *needs_batch_out,
+ * because the job must be cancelled in the ordinary way. */
+static int cancel_by_undoing(removal_state *removal, const jobq_record *job, bool *needs_batch_out)
+{
+    const int rc = jobq__cancel_by_undoing(removal->run->queue->store, job,
+                                           removal->run->action->hard, /* no_wait */ true);
+
+    *needs_batch_out = rc == JOBQ__UNDO_NOT_NEEDED;
     if (rc == JOBQ_EBUSY) { /* a transaction has locked the job; the next pass tries again */
         jobq__error_clear();
         removal->found.held++;
-        return 1;
+        return 0;
     }
     if (rc < 0)
         return jobq__count_if_failed(removal->run->queue, rc);
     if (rc != JOBQ__UNDO_REQUESTED)
-        return rc == JOBQ__UNDO_IN_PROGRESS;
+        return 0;
 
     catch_up_flows(removal->run->queue->store, &removal->batch.flow_queues);
     removal->found.changed++;
-    rc = jobq__action_count(removal->run, 1);
-    return rc < 0 ? rc : 1;
+    return jobq__action_count(removal->run, 1);
 }
 
-/* Does the part of a cancellation that cannot be batched. Returns 0 if the job must now be added to
- * the batch, 1 if it is cancelled through its undos instead, or an error code. */
-static int begin_cancellation(removal_state *removal, const jobq_record *job)
+/* Completes the batch's next entry, and flushes the batch if it is full. */
+static int append_id(removal_state *removal, const jobq_record *job)
 {
-    const job_batch *b = &removal->batch;
-    int rc = 0;
+    job_batch *batch = &removal->batch;
 
-    /* A batch cannot mix jobs with and without attachments, because `skip_with_attachments`, which
-     * is set for the latter, must be the same throughout a store call. */
-    if (b->count > 0 && b->cancellations->skip_with_attachments == job->has_attachments)
-        rc = flush_batch(removal);
-    rc = rc < 0 ? rc : cancel_children_and_prepare(removal, job);
-    return rc < 0 ? rc : cancel_by_undoing(removal, job);
-}
-
-/* Adds a job to the batch, and flushes the batch if it is full or the job cannot wait. */
-static int add_to_batch(removal_state *removal, const jobq_record *job)
-{
-    const bool cancels = removal->cancels && !removal->run->action->dry_run;
-    /* A job with steps that may run at any moment is cancelled at once. Otherwise it could gain an
-     * undo while the batch fills. */
-    const bool is_urgent = cancels && job->has_attachments && job->state != JOBQ_DELAYED;
-    job_batch *b = &removal->batch;
-    int rc;
-
-    for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
-        if (strcmp(b->ids[i], job->id.p) == 0)
-            return 0;
-
-    rc = cancels ? begin_cancellation(removal, job) : 0;
-    if (rc != 0)
-        return rc < 0 ? rc : 0;
-
-    b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n);
-    if (!b->ids[b->count])
+    batch->ids[batch->count] = jobq__arena_copy(&batch->arena, job->id.p, job->id.n);
+    if (!batch->ids[batch->count])
         return jobq__error_nomem();
-    b->bytes += job->body.n + job->omitted_bytes;
-    b->count++;
-
-    if (is_urgent || b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES)
+    batch->bytes += job->body.n + job->omitted_bytes;
+    batch->count++;
+    if (batch->count == JOBQ__ACTION_BATCH || batch->bytes >= BATCH_BYTES)
         return flush_batch(removal);
     return 0;
 }
 
-/* Calls `visit` for the matching jobs in `states`, from the saved cursor on, and flushes the batch.
- * Returns 0 at the end, 1 if the time budget ran out first, or an error code. */
+/* A job without attachments may store a step between the scan and its cancellation. It is therefore
+ * cancelled with `skip_with_attachments`, which would leave it to the next pass. That flag must be
+ * the same throughout a store call, so a batch cannot mix jobs with and without attachments. */
+static bool can_join_batch(const job_batch *batch, const jobq_record *job)
+{
+    const bool needs_flag = !job->has_attachments;
+
+    return batch->count == 0 || batch->cancellations[0].skip_with_attachments == needs_flag;
+}
+
+/* Cancels the job's children, and then the job itself, either through its undos or with the
+ * batch. */
+static int cancel_job(removal_state *removal, const jobq_record *job)
+{
+    const bool is_in_flow = job->journaled;
+    /* A job with steps that may run at any moment could gain an undo while the batch fills. */
+    const bool is_urgent = job->has_attachments && job->state != JOBQ_DELAYED;
+    bool has_children, needs_batch;
+    int rc = can_join_batch(&removal->batch, job) ? 0 : flush_batch(removal);
+
+    if (rc < 0)
+        return rc;
+
+    /* The children go first, so that a child in the same batch counts as cancelled with its parent.
+     * If a worker starts the parent in between, the parent restarts its children. */
+    has_children = cancel_children(removal, job);
+    if (has_children || is_in_flow)
+        add_flow_queue(&removal->batch.flow_queues, job->queue);
+
+    rc = prepare_cancellation(removal, job);
+    if (rc < 0)
+        return rc;
+    rc = cancel_by_undoing(removal, job, &needs_batch);
+    if (rc < 0 || !needs_batch)
+        return rc;
+    rc = append_id(removal, job);
+    return rc == 0 && is_urgent ? flush_batch(removal) : rc;
+}
+
+/* Cancels or deletes the job, at the latest when the batch is flushed. A dry run only counts it. */
+static int remove_job(removal_state *removal, const jobq_record *job)
+{
+    for (size_t i = 0; i < removal->batch.count; i++) /* a job that moves can be listed twice */
+        if (strcmp(removal->batch.ids[i], job->id.p) == 0)
+            return 0;
+    if (removal->cancels && !is_dry_run(removal))
+        return cancel_job(removal, job);
+    return append_id(removal, job);
+}
+
+/* Calls `visit` for the matching jobs in `states`, from the saved cursor on, and flushes the
+ * batch. */
 static int scan_states(removal_state *removal, unsigned states,
                        int (*visit)(void *, const jobq_info *))
 {
+    const bool will_cancel = removal->cancels && !is_dry_run(removal);
     jobq__selection selection = removal->run->selection;
     int rc;
 
     selection.states = states;
     /* Whole jobs are needed only to find a job's flow, to apply a custom test, or to cancel. */
-    selection.needs_only_ids = !selection.includes_late_members && !selection.selects &&
-                               (!removal->cancels || removal->run->action->dry_run);
+    selection.needs_only_ids =
+        !(selection.includes_late_members || selection.selects || will_cancel);
     /* A dry run counts the summaries here, because it has no PHASE_SUMMARIES. */
-    selection.omits_summaries = !removal->run->action->dry_run;
+    selection.omits_summaries = !is_dry_run(removal);
     rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->cursor, visit,
                            removal);
     rc = rc < 0 ? rc : flush_batch(removal);
-    return rc < 0 ? rc : *removal->cursor != '\0';
+    if (rc < 0)
+        return rc;
+    return *removal->cursor ? OUT_OF_TIME : 0;
 }
 
 /* ---- reserved jobs --------------------------------------------------------------------------- */
@@ -319,9 +357,15 @@ static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
     jobq__format(out, JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
 }
 
+/* A worker reports only a limited number of its running jobs. `worker` may be NULL. */
+static bool may_run_unlisted_jobs(const jobq_worker_info *worker)
+{
+    return worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS;
+}
+
 /* Handles a matching job that is reserved. If the action cancels reserved jobs, the job gets a
- * cancel request. Otherwise, or if it has one already, it is only counted as running, awaited or
- * held. */
+ * cancel request, once. In all other cases the job is only counted, which decides whether the
+ * passes wait for it. */
 static int visit_reserved(removal_state *removal, const jobq_record *job)
 {
     const bool must_delete = !removal->cancels && removal->selects_reserved;
@@ -329,9 +373,10 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
     int rc;
 
     if (removal->cancels && removal->selects_reserved && !has_cancel_request(removal, job))
-        return add_to_batch(removal, job);
-    /* Waiting for the job to return is pointless in a dry run, or if it would then not match. */
-    if (removal->run->action->dry_run || removal->run->selection.states == JOBQ__ONLY_RESERVED) {
+        return remove_job(removal, job);
+    /* A dry run does not wait. Neither does an action that selects only reserved jobs, because a
+     * job that returned to its queue would no longer match. */
+    if (is_dry_run(removal) || removal->run->selection.states == JOBQ__ONLY_RESERVED) {
         removal->found.running += must_delete;
         copy_id(removal->running_id, job);
         return 0;
@@ -345,10 +390,10 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
         removal->found.running += must_delete;
         copy_id(removal->running_id, job);
     } else if (has_cancel_request(removal, job) ||
-               (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS)) {
-        /* A worker that has not seen the cancel request may still return the job to the queue. A
-         * worker whose list of running jobs is full may be running the job without reporting it. */
-        removal->found.awaited++;
+               (!must_delete && may_run_unlisted_jobs(worker))) {
+        /* Probably nothing is left to do for this job. It is still waited for, because its worker
+         * could return it to the queue unstarted, without having seen a cancel request. */
+        removal->found.may_return++;
     } else {
         removal->found.held++;
         copy_id(removal->held_id, job);
@@ -387,7 +432,7 @@ static int preview_deletion(removal_state *removal, const jobq_record *job)
     if (rc < 0)
         return jobq__count_if_failed(removal->run->queue, rc);
     if (undos.pending == 0)
-        return add_to_batch(removal, job);
+        return remove_job(removal, job);
     removal->found.with_undos++;
     copy_id(removal->with_undos_id, job);
     return 0;
@@ -397,10 +442,11 @@ static int preview_deletion(removal_state *removal, const jobq_record *job)
  * have failed between storing that request and waking the job. */
 static int repeat_wake_up(removal_state *removal, const jobq_record *job)
 {
-    const bool may_wait = job->state == JOBQ_DELAYED && !removal->run->action->dry_run;
-    const int rc = may_wait ? cancel_by_undoing(removal, job) : 0;
+    bool ignored;
 
-    return rc < 0 ? rc : 0;
+    if (job->state != JOBQ_DELAYED || is_dry_run(removal))
+        return 0;
+    return cancel_by_undoing(removal, job, &ignored);
 }
 
 static int visit_job(void *context, const jobq_info *job)
@@ -420,11 +466,11 @@ static int visit_job(void *context, const jobq_info *job)
     }
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(removal, job->record);
-    if (!removal->cancels && removal->run->action->dry_run)
+    if (!removal->cancels && is_dry_run(removal))
         return preview_deletion(removal, job->record);
     if (removal->run->is_erasure && jobq__eraser_needs_notice(removal->run, job))
         return delete_and_notify(removal, job);
-    return add_to_batch(removal, job->record);
+    return remove_job(removal, job->record);
 }
 
 static void report_skipped(removal_state *removal, int64_t count, const char *reason)
@@ -470,35 +516,54 @@ static void add_elapsed_time(removal_state *removal)
     removal->clock_ms = now_ms;
 }
 
-/* Counts the pass that has ended. Returns 1 if another must follow, 0 if not, or an error code.
- * There are always at least two. If only held or awaited jobs remain, this sleeps for POLL_MS. */
-static int finish_pass(removal_state *removal)
+/* Counts a pass that found nothing. Another is needed only if workers could have moved a job past
+ * the scan. */
+static int finish_empty_pass(removal_state *removal, bool *repeat_out)
 {
-    const pass_counts *found = &removal->found;
-    int rc;
+    const int rc = load_workers(removal);
 
-    removal->passes++;
-    if (found->changed + found->held + found->awaited == 0) {
-        if (removal->passes == 1)
-            return 1;
-        rc = load_workers(removal);
-        if (rc < 0)
-            return rc;
-        return jobq_workers_count(removal->workers) > 0 && ++removal->empty_passes < EMPTY_PASSES &&
-               removal->empty_ms < EMPTY_MS;
+    *repeat_out = false;
+    if (rc < 0)
+        return rc;
+    if (jobq_workers_count(removal->workers) > 0) {
+        removal->empty_passes++;
+        *repeat_out = removal->empty_passes < EMPTY_PASSES && removal->empty_ms < EMPTY_MS;
     }
-    removal->empty_passes = removal->empty_ms = 0;
-    if (found->changed || removal->passes == 1) {
-        removal->waited_ms = 0;
-        return removal->passes < MAX_PASSES;
-    }
+    return 0;
+}
+
+/* Sleeps briefly and returns true, or returns false if the wait has timed out. */
+static bool wait_for_held_jobs(removal_state *removal)
+{
     if (removal->waited_ms >= MAX_WAIT_MS)
-        return 0;
-
+        return false;
     jobq__fd_wait(/* only sleep */ -1, POLL_MS);
     removal->waited_ms += POLL_MS;
     removal->clock_ms = jobq__clock_mono_ms();
-    return 1;
+    return true;
+}
+
+/* Counts the pass that has ended, and decides whether another must follow. The first pass is always
+ * repeated at once. */
+static int finish_pass(removal_state *removal, bool *repeat_out)
+{
+    const pass_counts *found = &removal->found;
+    const bool is_first = removal->passes == 0;
+
+    removal->passes++;
+    if (found->changed + found->held + found->may_return == 0) {
+        *repeat_out = true;
+        return is_first ? 0 : finish_empty_pass(removal, repeat_out);
+    }
+
+    removal->empty_passes = removal->empty_ms = 0;
+    if (found->changed || is_first) {
+        removal->waited_ms = 0;
+        *repeat_out = removal->passes < MAX_PASSES;
+    } else {
+        *repeat_out = wait_for_held_jobs(removal);
+    }
+    return 0;
 }
 
 static void reset_pass(removal_state *removal)
@@ -509,29 +574,41 @@ static void reset_pass(removal_state *removal)
     removal->workers = NULL;
 }
 
-/* Repeats passes, and then reports what the last one has found as skipped. Returns 0, 1 if the time
- * budget ran out first, or an error code. */
+static int run_pass(removal_state *removal, unsigned states)
+{
+    const int rc = scan_states(removal, states, visit_job);
+
+    add_elapsed_time(removal);
+    return rc;
+}
+
+/* Repeats passes, and then reports the jobs that the last pass still found as skipped. */
 static int run_passes(removal_state *removal)
 {
     unsigned states = removal->run->selection.states & ~(unsigned)JOBQ__ONLY_DONE;
     int rc;
 
-    /* A held job is still waiting to run, but the store lists it as reserved. */
+    /* A prefetched job is still waiting to run, but the store lists it as reserved. */
     if (states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         states |= JOBQ__ONLY_RESERVED;
+    if (!(states & UNFINISHED)) { /* dead jobs do not move, so one pass is enough */
+        rc = run_pass(removal, states);
+        report_jobs_with_undos(removal);
+        return rc;
+    }
+
     for (;;) {
-        rc = scan_states(removal, states, visit_job);
-        add_elapsed_time(removal);
-        if (!(states & UNFINISHED)) /* dead jobs do not move, so this is the only pass */
-            report_jobs_with_undos(removal);
-        if (rc != 0 || !(states & UNFINISHED))
+        bool repeat;
+
+        rc = run_pass(removal, states);
+        if (rc != 0)
             return rc;
-        rc = finish_pass(removal);
-        if (rc <= 0)
+        rc = finish_pass(removal, &repeat);
+        if (rc < 0 || !repeat)
             break;
         reset_pass(removal);
         if (jobq__action_is_out_of_time(removal->run))
-            return 1;
+            return OUT_OF_TIME;
     }
 
     report_undeletable(removal);
@@ -562,27 +639,33 @@ static size_t count_done_ids(const removal_state *removal)
     return removal->done_ids.n / sizeof(char *);
 }
 
-/* Returns 1 to delete the summary, 0 to keep it, or an error code. It is deleted if its job is in
- * `done_ids`. In PHASE_SUMMARIES, one that matches the filter is deleted too, and counted. */
-static int select_and_count_summary(void *context, const jobq__ended_attempt *summary)
+/* Selects the summaries of the jobs in `done_ids`, which must be sorted. */
+static int select_if_job_deleted(void *context, const jobq__ended_attempt *summary)
+{
+    const removal_state *removal = context;
+
+    return removal->done_ids.n > 0 &&
+           bsearch(&summary->id, removal->done_ids.p, count_done_ids(removal), sizeof(char *),
+                   compare_with_string) != NULL;
+}
+
+/* Also selects the summaries that match the filter, and counts each as a deleted job. */
+static int select_and_count_matches(void *context, const jobq__ended_attempt *summary)
 {
     removal_state *removal = context;
     int rc;
 
-    if (removal->done_ids.n > 0 &&
-        bsearch(&summary->id, removal->done_ids.p, count_done_ids(removal), sizeof(char *),
-                compare_with_string))
+    if (select_if_job_deleted(removal, summary))
         return 1; /* the job itself has been counted */
-    rc = removal->phase == PHASE_SUMMARIES
-             ? jobq__summary_matches(&removal->run->selection, summary)
-             : 0;
+    rc = jobq__summary_matches(&removal->run->selection, summary);
     removal->run->action->affected += rc > 0;
     return rc;
 }
 
-/* Deletes the selected summaries, newest first, and empties `done_ids`. Those ids do not fit into a
- * cursor, so the time budget can stop this early only if there are none. */
-static int delete_summaries(removal_state *removal)
+/* Deletes the summaries for which `selects` returns 1, newest first, and empties `done_ids`. A
+ * cursor has no room for `done_ids`, so the time budget is ignored unless that list is empty. */
+static int delete_summaries(removal_state *removal,
+                            int (*selects)(void *, const jobq__ended_attempt *))
 {
     jobq_queue *queue = removal->run->queue;
     jobq__history_reader reader = {.store = queue->store,
@@ -592,10 +675,8 @@ static int delete_summaries(removal_state *removal)
 
     if (removal->done_ids.n > 0)
         qsort(removal->done_ids.p, count_done_ids(removal), sizeof(char *), compare_strings);
-    else if (removal->phase != PHASE_SUMMARIES)
-        return 0;
     do {
-        rc = jobq__summaries_delete_page(&reader, select_and_count_summary, removal);
+        rc = jobq__summaries_delete_page(&reader, selects, removal);
     } while (rc == 0 && !reader.is_at_end &&
              (removal->done_ids.n > 0 || !jobq__action_is_out_of_time(removal->run)));
     removal->summaries_before_ms = reader.is_at_end ? 0 : reader.before_ms;
@@ -605,6 +686,11 @@ static int delete_summaries(removal_state *removal)
     return jobq__count_if_failed(queue, rc);
 }
 
+static int flush_done_ids(removal_state *removal)
+{
+    return removal->done_ids.n > 0 ? delete_summaries(removal, select_if_job_deleted) : 0;
+}
+
 static int visit_done_job(void *context, const jobq_info *job)
 {
     removal_state *removal = context;
@@ -612,11 +698,11 @@ static int visit_done_job(void *context, const jobq_info *job)
     int rc;
 
     jobq__buf_add(&removal->done_ids, &id, sizeof(id));
-    rc = id && !removal->done_ids.failed ? add_to_batch(removal, job->record) : jobq__error_nomem();
-    return rc == 0 && count_done_ids(removal) == MAX_DONE_IDS ? delete_summaries(removal) : rc;
+    rc = id && !removal->done_ids.failed ? remove_job(removal, job->record) : jobq__error_nomem();
+    return rc == 0 && count_done_ids(removal) == MAX_DONE_IDS ? flush_done_ids(removal) : rc;
 }
 
-/* Runs the last two phases. Returns 0, 1 if the time budget ran out first, or an error code. */
+/* Runs PHASE_DONE_JOBS and PHASE_SUMMARIES. */
 static int delete_done_jobs(removal_state *removal)
 {
     int rc;
@@ -626,17 +712,24 @@ static int delete_done_jobs(removal_state *removal)
         rc = scan_states(removal, JOBQ__ONLY_DONE, visit_done_job);
         if (rc < 0)
             return rc;
-        if (rc == 0)
-            removal->phase = PHASE_SUMMARIES;
+        if (rc == OUT_OF_TIME) {
+            rc = flush_done_ids(removal);
+            return rc < 0 ? rc : OUT_OF_TIME;
+        }
+        removal->phase = PHASE_SUMMARIES;
     }
-    rc = delete_summaries(removal);
-    return rc < 0 ? rc : removal->phase == PHASE_DONE_JOBS || removal->summaries_before_ms != 0;
+
+    rc = delete_summaries(removal, select_and_count_matches);
+    if (rc < 0)
+        return rc;
+    return removal->summaries_before_ms != 0 ? OUT_OF_TIME : 0;
 }
 
 /* ---- the action ------------------------------------------------------------------------------ */
 
-/* Whether the action also applies to members of chains and graphs that are not enqueued yet. It
- * does if it selects all waiting states, unless it only empties queues, as `clear` does. */
+/* Whether the action also applies to members of chains and graphs that are not enqueued yet. The
+ * action must select all waiting states. A deletion must also test the jobs, for example by name,
+ * because `clear` without a filter only empties queues. */
 static bool concerns_future_members(const removal_state *removal)
 {
     const jobq__selection *selection = &removal->run->selection;
@@ -645,8 +738,8 @@ static bool concerns_future_members(const removal_state *removal)
            (removal->cancels || jobq__filter_tests_jobs(&selection->filter));
 }
 
-/* Reports those members as skipped. If nothing was skipped but a chain or graph is running, this
- * begins PHASE_LATE_MEMBERS. */
+/* Reports the matching members that are not enqueued yet as skipped. If nothing was skipped but a
+ * chain or graph is running, this begins PHASE_LATE_MEMBERS. */
 static int end_first_phase(removal_state *removal)
 {
     bool has_flows;
@@ -660,14 +753,13 @@ static int end_first_phase(removal_state *removal)
     return rc;
 }
 
-/* Runs the remaining phases, or a single scan for a dry run. Returns 0, 1 if the time budget ran
- * out first, or an error code. */
+/* Runs the remaining phases, or a single scan for a dry run. */
 static int continue_removal(removal_state *removal)
 {
     const unsigned states = removal->run->selection.states;
     int rc = 0;
 
-    if (removal->run->action->dry_run) {
+    if (is_dry_run(removal)) {
         rc = scan_states(removal, states, visit_job);
         if (rc == 0)
             report_undeletable(removal);
@@ -676,6 +768,7 @@ static int continue_removal(removal_state *removal)
         return rc;
     }
 
+    /* Let a member match even if its flow enqueues it after the action has begun. */
     removal->run->selection.includes_late_members = concerns_future_members(removal);
     if (removal->phase == PHASE_PASSES) {
         rc = run_passes(removal);
@@ -697,7 +790,7 @@ static int continue_at_cursor(removal_state *removal)
                                  &removal->waited_ms,
                                  &removal->found.changed,
                                  &removal->found.held,
-                                 &removal->found.awaited,
+                                 &removal->found.may_return,
                                  &removal->found.running,
                                  &removal->found.with_undos,
                                  &removal->summaries_before_ms};
@@ -705,7 +798,7 @@ static int continue_at_cursor(removal_state *removal)
         jobq__action_restore(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
 
     rc = rc < 0 ? rc : continue_removal(removal);
-    if (rc > 0)
+    if (rc == OUT_OF_TIME)
         jobq__action_save(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
     return rc < 0 ? rc : 0;
 }

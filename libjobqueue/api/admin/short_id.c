@@ -26,11 +26,11 @@ typedef struct {
     int64_t deadline_ms; /* monotonic; 0 = none */
     char ids[MAX_CANDIDATES][JOBQ_ID_SIZE];
     size_t count;
-} resolution;
+} id_lookup;
 
 /* Adds a matching id, unless it is known already. A job is seen twice if it changes its state
  * during the scan, or is both stored and in the history of done jobs. */
-static void add_candidate(resolution *lookup, const char *id)
+static void add_candidate(id_lookup *lookup, const char *id)
 {
     for (size_t i = 0; i < lookup->count; i++)
         if (strcmp(lookup->ids[i], id) == 0)
@@ -39,7 +39,7 @@ static void add_candidate(resolution *lookup, const char *id)
         jobq__format(lookup->ids[lookup->count++], JOBQ_ID_SIZE, "%s", id);
 }
 
-static int check_deadline(const resolution *lookup)
+static int check_deadline(const id_lookup *lookup)
 {
     if (!lookup->deadline_ms || jobq__clock_mono_ms() < lookup->deadline_ms)
         return 0;
@@ -52,18 +52,18 @@ static int check_deadline(const resolution *lookup)
 /* Returns 1 for a match, 0 otherwise, or an error code that ends the scan once the time is up. */
 static int select_job(void *context, const jobq_info *job)
 {
-    const resolution *lookup = context;
+    const id_lookup *lookup = context;
 
     return jobq__id_is_short_for(lookup->text, job->record->id.p) ? 1 : check_deadline(lookup);
 }
 
-static int add_jobs(resolution *lookup)
+static int add_jobs(id_lookup *lookup)
 {
     const jobq__selection selection = {
         .states = JOBQ_ANY_STATE, .needs_only_ids = true, .selects = select_job, .context = lookup};
     const jobq_info *job;
     jobq_scan *scan;
-    /* A scan "for an action" changes nothing. It only omits the details that are for display. */
+    /* is_for_action makes the scan omit the details that are only needed to display a job. */
     const int rc = jobq__scan_open(lookup->queue, &selection, &(jobq_scan_options){0},
                                    /* is_for_action */ true, &scan);
 
@@ -74,37 +74,48 @@ static int add_jobs(resolution *lookup)
     return jobq_scan_finish(scan, NULL);
 }
 
-static int add_flows(resolution *lookup)
+/* Reads the flows page by page into the buffer `page`, and adds those that match. */
+static int scan_flows(id_lookup *lookup, jobq_flow_status *page)
+{
+    char after[JOBQ_FLOW_ID_SIZE] = "";
+
+    while (lookup->count < MAX_CANDIDATES) {
+        const int rc = check_deadline(lookup);
+        int listed;
+
+        if (rc < 0)
+            return rc;
+        listed = jobq_queue_flows(lookup->queue, /* name */ NULL, *after ? after : NULL,
+                                  FLOWS_PER_PAGE, page);
+        if (listed < 0)
+            return listed;
+        for (int i = 0; i < listed; i++)
+            if (jobq__id_is_short_for(lookup->text, page[i].id + strlen(JOBQ__FLOW_ID_PREFIX)))
+                add_candidate(lookup, page[i].id);
+        if (listed < FLOWS_PER_PAGE)
+            break;
+        memcpy(after, page[listed - 1].id, sizeof(after));
+    }
+    return 0;
+}
+
+static int add_flows(id_lookup *lookup)
 {
     jobq_flow_status *page = jobq__zalloc(FLOWS_PER_PAGE * sizeof(*page));
-    char after[JOBQ_FLOW_ID_SIZE] = "";
-    /* The size of the last page, or an error code. After a full page, more flows may follow. */
-    int count = page ? FLOWS_PER_PAGE : jobq__error_nomem();
+    const int rc = page ? scan_flows(lookup, page) : jobq__error_nomem();
 
-    while (count == FLOWS_PER_PAGE && lookup->count < MAX_CANDIDATES) {
-        count = check_deadline(lookup);
-        if (count < 0)
-            break;
-        count = jobq_queue_flows(lookup->queue, /* name */ NULL, *after ? after : NULL,
-                                 FLOWS_PER_PAGE, page);
-        for (int i = 0; i < count; i++) {
-            memcpy(after, page[i].id, sizeof(after));
-            if (jobq__id_is_short_for(lookup->text, after + strlen(JOBQ__FLOW_ID_PREFIX)))
-                add_candidate(lookup, after);
-        }
-    }
     jobq__free(page);
-    return count < 0 ? count : 0;
+    return rc;
 }
 
 static const char *candidate_at(void *context, size_t i)
 {
-    const resolution *lookup = context;
+    const id_lookup *lookup = context;
 
     return i < lookup->count ? lookup->ids[i] : NULL;
 }
 
-static int fail_as_ambiguous(resolution *lookup)
+static int fail_as_ambiguous(id_lookup *lookup)
 {
     char list[sizeof(lookup->ids)];
 
@@ -114,14 +125,15 @@ static int fail_as_ambiguous(resolution *lookup)
                                lookup->count == MAX_CANDIDATES ? ", and perhaps more" : "");
 }
 
-/* Returns 1 after writing the whole id, 0 if `text` is to be used as it is, or an error code. */
+/* Returns 1 after writing the whole id of the only match, or an error code. Returns 0 if `text` is
+ * not a short id or matches nothing, so that the caller uses `text` unchanged. */
 int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms,
                           char id_out[JOBQ_ID_SIZE])
 {
-    const char *tilde = strchr(text, '~');
-    resolution lookup = {.queue = queue,
-                         .text = tilde ? tilde + 1 : text,
-                         .deadline_ms = budget_ms ? jobq__clock_mono_ms() + budget_ms : 0};
+    const char *tilde = strchr(text, '~'); /* the end of the prefix "flow~" */
+    id_lookup lookup = {.queue = queue,
+                        .text = tilde ? tilde + 1 : text,
+                        .deadline_ms = budget_ms ? jobq__clock_mono_ms() + budget_ms : 0};
     jobq_info *exact = NULL;
     int rc;
 

@@ -15,7 +15,7 @@
  *
  * The application may keep its transaction open for long, so the statements avoid locking rows that
  * workers need. On a database server, the parent connects only briefly: to migrate, to identify its
- * database, and to write a missing row that all producers share.
+ * database, and to write rows that other producers need too, such as unique keys.
  */
 #include "core/client/view.h"
 
@@ -108,7 +108,7 @@ static void add_bytes(operation *op, jobq_slice bytes)
     op->params.failed |= out_of_memory;
 }
 
-/* Lets the real driver build a statement. */
+/* Lets the real driver build params->statement, from either params->sql or params->push. */
 static void build_statement(operation *op, jobq_tx_params *params)
 {
     const jobq__store *store = op->view->queue.parent->store;
@@ -229,18 +229,17 @@ static void identify_store(operation *op)
     disconnect_unless_was_open(parent->store, was_open);
 }
 
-/* Returns whether the result of database_get, in op->rows, has the id of the store's database. On a
- * mismatch, it first reconnects the parent to refresh that id. Host names and database names cannot
- * be compared instead, because of aliases and connection poolers. */
-static bool verify_server_database(operation *op)
+/* Returns whether `id`, which the application's connection has reported with its schema `version`,
+ * identifies the store's database. May reconnect the parent to make sure. Host names and database
+ * names cannot be compared instead, because of aliases and connection poolers. */
+static bool verify_server_database(operation *op, int64_t id, int64_t version)
 {
     jobq__store *store = op->view->queue.parent->store;
-    const int64_t id = integer_at(op, DATABASE_ID);
 
-    if (id == store->database.id && integer_at(op, DATABASE_VERSION) == store->database.version)
+    if (id == store->database.id && version == store->database.version)
         return true;
-    /* The server may have restarted, or the schema may have been dropped or upgraded. Only a new
-     * connection checks the schema. */
+    /* The parent's values may be outdated, because the server has restarted or the schema was
+     * dropped or upgraded. The driver checks the schema only when it connects. */
     jobq__store_disconnect(store);
     identify_store(op);
     return id == store->database.id;
@@ -253,12 +252,20 @@ static uint64_t *connection_cache_slot(const view *v)
     return &v->queue.parent->checked_connections[v->connection_id % JOBQ__CHECKED_CONNECTIONS];
 }
 
+/* Records whether the application's connection is known to lead to the store's database. */
+static void set_same_database(view *v, bool is_same)
+{
+    v->is_same_database = is_same;
+    *connection_cache_slot(v) = is_same ? v->connection_id : 0;
+}
+
 /* Fails the operation unless the application's connection is to the store's database. */
 static void check_database(operation *op)
 {
     view *v = op->view;
     const jobq__store *store = v->queue.parent->store;
     const char *name;
+    bool is_same;
 
     if (!op->error && !store->file && !store->database.id)
         identify_store(op);
@@ -268,10 +275,13 @@ static void check_database(operation *op)
         fail_unexpected_result(op);
         return;
     }
-    v->is_same_database =
-        store->file ? jobq__is_same_file(name, store->file) : verify_server_database(op);
-    *connection_cache_slot(v) = v->is_same_database ? v->connection_id : 0;
-    if (!v->is_same_database && !op->error)
+    if (store->file)
+        is_same = jobq__is_same_file(name, store->file);
+    else
+        is_same = verify_server_database(op, integer_at(op, DATABASE_ID),
+                                         integer_at(op, DATABASE_VERSION));
+    set_same_database(v, is_same);
+    if (!is_same && !op->error)
         keep_first_error(
             op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
                                        "cannot push through a connection to the database %s: the "
@@ -281,6 +291,21 @@ static void check_database(operation *op)
 
 /* ---- the beginning and end of an operation --------------------------------------------------- */
 
+/* Executes SQLite's schema script, one statement at a time. */
+static void create_schema(operation *op)
+{
+    const char *rest = op->view->sql->schema;
+
+    while (!op->error && strchr(rest, ';')) {
+        const size_t length = op->view->sql->statement_length(rest);
+
+        if (length == 0)
+            keep_first_error(op, jobq__error_nomem());
+        execute_with_params(op, jobq__slice(rest, length));
+        rest += length;
+    }
+}
+
 /* Checks SQLite's schema, and creates it if it is missing. That must go through the application's
  * connection, which may hold the only write lock. A rollback can remove the schema again, and
  * therefore every operation checks for it. */
@@ -289,7 +314,6 @@ static void ensure_schema(operation *op)
     const jobq_tx_dialect *sql = op->view->sql;
     const jobq__store *store = op->view->queue.parent->store;
     jobq__schema schema = {0};
-    size_t n;
 
     run_sql(op, sql->has_schema);
     if (integer_at(op, 0)) {
@@ -299,23 +323,20 @@ static void ensure_schema(operation *op)
     if (op->error || schema.version == sql->version)
         return;
     if (schema.version != 0 || !store->config.migrate) {
+        /* Fails if the schema is missing or its version is incompatible. */
         const int state = jobq__schema_require(schema, store->driver->name, store->masked_dsn);
 
         keep_first_error(op, state < 0 ? state : 0);
         return;
     }
-    for (const char *rest = sql->schema; !op->error && strchr(rest, ';'); rest += n) {
-        n = sql->statement_length(rest);
-        if (n == 0)
-            keep_first_error(op, jobq__error_nomem());
-        execute_with_params(op, jobq__slice(rest, n));
-    }
+    create_schema(op);
 }
 
 static void begin_operation(operation *op, view *v)
 {
     *op = (operation){.view = v, .rows.memory = &op->memory};
-    v->is_same_database |= v->connection_id && *connection_cache_slot(v) == v->connection_id;
+    if (v->connection_id && *connection_cache_slot(v) == v->connection_id)
+        v->is_same_database = true; /* an earlier view has checked this connection */
     if (!v->is_same_database || v->sql->has_single_writer)
         check_database(op);
     if (!v->sql->has_single_writer)
@@ -327,13 +348,12 @@ static void begin_operation(operation *op, view *v)
     ensure_schema(op);
 }
 
-/* Like begin_operation, but ignores earlier checks of the database, because the application may
- * have switched its connection to another one. A push statement detects that itself, but the other
- * statements that write do not. */
+/* Like begin_operation, but checks the database even if the connection has passed before. The
+ * application may have switched databases since, as with MySQL's USE. Operations that write keys or
+ * messages need this. A push does not, because its statement includes the check. */
 static void begin_operation_with_recheck(operation *op, view *v)
 {
-    v->is_same_database = false;
-    *connection_cache_slot(v) = 0;
+    set_same_database(v, false);
     begin_operation(op, v);
 }
 
@@ -344,7 +364,7 @@ static int end_operation(operation *op)
 
     if (op->has_savepoint) {
         jobq__error_save(&cause);
-        op->error = 0;
+        op->error = 0; /* otherwise run_sql would do nothing */
         if (rc < 0)
             run_sql(op, op->view->sql->undo); /* rolls back to the savepoint */
         run_sql(op, op->view->sql->release);
@@ -368,9 +388,10 @@ static jobq_statement build_push(operation *op, const jobq_push *item)
     return params.statement;
 }
 
-/* Copies the result of a push into `item`. The value at index `column` is a job id, which after a
- * conflict is that of the job that has the unique key. The next value names the result. */
-static void read_push_result(operation *op, size_t column, jobq_push *item)
+/* Copies the result of a push into `item`. The value at `index` is a job id, and the next value
+ * names the result. After a "conflict", the id names the existing job that has the same unique
+ * key. */
+static void read_push_result(operation *op, size_t index, jobq_push *item)
 {
     static const struct {
         const char *name;
@@ -380,7 +401,7 @@ static void read_push_result(operation *op, size_t column, jobq_push *item)
                    {"replaced", JOBQ_PUSH_REPLACED},
                    {"duplicate", JOBQ_EEXISTS},
                    {"full", JOBQ_EFULL}};
-    const jobq_slice id = value_at(op, column), name = value_at(op, column + 1);
+    const jobq_slice id = value_at(op, index), name = value_at(op, index + 1);
 
     for (size_t i = 0; id.p && name.p && i < JOBQ_ARRAY_LENGTH(results); i++) {
         if (strcmp(name.p, results[i].name) == 0) {
@@ -392,39 +413,57 @@ static void read_push_result(operation *op, size_t column, jobq_push *item)
     fail_unexpected_result(op);
 }
 
-/* Pushes as many of the items as fit into one statement, and returns their number. Returns 0 after
- * an error, or if the statement returned no rows. If the driver pushes with a SELECT, several are
- * joined with UNION ALL to save round trips. Otherwise only the first item is pushed. */
-static size_t push_some(operation *op, jobq_push *items, size_t n)
+/* Executes the push of one item. Returns the number of results read: 1, or 0 if there is no row. */
+static size_t execute_single_push(operation *op, jobq_statement push, jobq_push *item)
 {
-    enum { POSITION, ID, COLUMNS = 3 };
-    size_t count = 0;
+    execute(op, push);
+    if (value_count(op) == 0)
+        return 0;
+    read_push_result(op, 0, item);
+    return 1;
+}
 
-    while (count < n && count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES) {
-        const jobq_statement one = build_push(op, &items[count]);
+static void add_to_union(operation *op, jobq_statement push, size_t position)
+{
+    jobq__buf_addf(&op->text, "%sSELECT %zu AS item, id, result FROM (%s) job",
+                   position ? " UNION ALL " : "", position, (const char *)push.text.p);
+    for (size_t i = 0; i < push.param_count; i++)
+        add_param(op, push.params[i]);
+}
 
-        if (op->error)
-            return 0;
-        if (n == 1 || strncmp(one.text.p, "SELECT", strlen("SELECT")) != 0) {
-            execute(op, one);
-            if (value_count(op) == 0)
-                return 0;
-            read_push_result(op, 0, items);
-            return 1;
-        }
-        jobq__buf_addf(&op->text, "%sSELECT %zu AS item, id, result FROM (%s) job",
-                       count ? " UNION ALL " : "", count, (const char *)one.text.p);
-        for (size_t i = 0; i < one.param_count; i++)
-            add_param(op, one.params[i]);
-        count++;
-    }
+/* Executes the pushes that add_to_union has collected. Returns `count`, or 0 if there are no
+ * rows. */
+static size_t execute_union(operation *op, jobq_push *items, size_t count)
+{
+    enum { ID_COLUMN = 1, COLUMNS = 3 };
+
     jobq__buf_adds(&op->text, " ORDER BY item");
     execute_with_params(op, jobq__slice(op->text.p, op->text.n));
     if (value_count(op) == 0)
         return 0;
     for (size_t i = 0; i < count; i++)
-        read_push_result(op, i * COLUMNS + ID, &items[i]);
+        read_push_result(op, i * COLUMNS + ID_COLUMN, &items[i]);
     return count;
+}
+
+/* Pushes as many of the items as fit into one statement, and returns their number. Returns 0 after
+ * an error, or if the statement returned no rows. If the driver pushes with a SELECT, several are
+ * joined with UNION ALL to save round trips. Otherwise only the first item is pushed. */
+static size_t push_some(operation *op, jobq_push *items, size_t n)
+{
+    size_t count = 0;
+
+    while (count < n && count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES) {
+        const jobq_statement push = build_push(op, &items[count]);
+
+        if (op->error)
+            return 0;
+        if (n == 1 || strncmp(push.text.p, "SELECT", strlen("SELECT")) != 0)
+            return execute_single_push(op, push, items);
+        add_to_union(op, push, count);
+        count++;
+    }
+    return execute_union(op, items, count);
 }
 
 static void push_all(operation *op, jobq_push *items, size_t n)
@@ -433,8 +472,9 @@ static void push_all(operation *op, jobq_push *items, size_t n)
         count = push_some(op, items + done, n - done);
         if (count > 0)
             continue;
-        /* A push stores nothing and returns no row in a database other than the one that it was
-         * built for. The known id may only be outdated, so check it and try once more. */
+        /* A push statement contains the id of the store's database. If the connection reports
+         * another id, the statement stores nothing and returns no row. Our id may only be outdated,
+         * as after a server restart, so refresh it and try once more. */
         check_database(op);
         count = push_some(op, items + done, n - done);
         if (count == 0)
@@ -442,16 +482,21 @@ static void push_all(operation *op, jobq_push *items, size_t n)
     }
 }
 
-/* Returns true if the application has no transaction open and has discarded the exception of the
- * failed operation. An empty transaction tests the former, because BEGIN fails inside another one.
- * Passing a NULL statement to the callback requests the latter. */
-static bool recover_outside_transaction(view *v)
+/* Whether the application has no transaction open. BEGIN would fail inside one. */
+static bool is_outside_transaction(view *v)
 {
     operation op = {.view = v, .rows.memory = &op.memory};
 
     run_sql(&op, v->sql->empty_begin);
     run_sql(&op, v->sql->empty_commit);
-    return end_operation(&op) == 0 && v->execute(v->user_data, NULL, NULL);
+    return end_operation(&op) == 0;
+}
+
+/* Asks the callback, by passing no statement, to discard the PHP or Python exception of the failed
+ * statement. Returns whether it did. */
+static bool discard_exception(const view *v)
+{
+    return v->execute(v->user_data, NULL, NULL);
 }
 
 static int view_push(void *handle, jobq_push *items, size_t n)
@@ -463,9 +508,10 @@ static int view_push(void *handle, jobq_push *items, size_t n)
     begin_operation(&op, v);
     push_all(&op, items, n);
     rc = end_operation(&op);
-    /* SQLite refuses the lock to a connection whose open cursor is older than a worker's last
-     * write. If there is no transaction to join, the parent's connection can push instead. */
-    if (op.lock_failed && recover_outside_transaction(v))
+    /* Suppose that the application pushes while it iterates over a SELECT, and a worker has written
+     * since that SELECT began. SQLite then refuses the write lock to the application's connection.
+     * If there is no transaction to join, the parent's connection can push instead. */
+    if (op.lock_failed && is_outside_transaction(v) && discard_exception(v))
         return jobq__store_push(v->queue.parent->store, items, n);
     return rc;
 }
@@ -481,7 +527,7 @@ static void ensure_queue(operation *op, jobq_slice queue)
     run_sql(op, op->view->sql->queue_add);
 }
 
-/* A view only reads the capacity. */
+/* Reads the capacity, the maximum number of jobs in the queue. A view cannot change it. */
 static int view_capacity(void *handle, jobq_capacity_params *params)
 {
     view *v = handle;
@@ -556,6 +602,16 @@ static void insert_keys(operation *op, const jobq_kv_commit *commit)
     }
 }
 
+static int commit_through_parent(const view *v, jobq_kv_commit *commit)
+{
+    jobq__store *store = v->queue.parent->store;
+    const bool was_open = jobq__store_is_open(store);
+    const int rc = jobq__store_kv_commit(store, commit);
+
+    disconnect_unless_was_open(store, was_open);
+    return rc;
+}
+
 /* Writes a flow's new keys, its messages and its jobs, which may be for any queue. The caller has
  * checked the capacity. The jobs come last, so that a worker finds their flow even if no
  * transaction is open and each statement commits at once. */
@@ -564,16 +620,11 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
     view *v = handle;
     operation op;
 
-    /* This internal queue has the keys that all producers share. The parent writes them, so that
-     * the application's transaction does not keep them locked. */
-    if (!v->sql->has_single_writer && jobq__slice_equal(commit->queue, JOBQ__INDEX_QUEUE)) {
-        jobq__store *store = v->queue.parent->store;
-        const bool was_open = jobq__store_is_open(store);
-        const int rc = jobq__store_kv_commit(store, commit);
+    /* JOBQ__INDEX_QUEUE holds the list of the queues that have flows. If the application's
+     * transaction locked an entry, other producers of flows for that queue would have to wait. */
+    if (!v->sql->has_single_writer && jobq__slice_equal(commit->queue, JOBQ__INDEX_QUEUE))
+        return commit_through_parent(v, commit);
 
-        disconnect_unless_was_open(store, was_open);
-        return rc;
-    }
     begin_operation_with_recheck(&op, v);
     ensure_queue(&op, commit->queue);
     insert_keys(&op, commit);
@@ -589,6 +640,7 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
     return end_operation(&op);
 }
 
+/* Compare-and-swap: writes `change` if its key is missing or has the value `expected`. */
 int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jobq_slice expected,
                         jobq_batch *out, jobq_slice *current_out)
 {
@@ -605,6 +657,7 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     return end_operation(&op);
 }
 
+/* Stores a message, such as a signal, for the job `id`. */
 int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
 {
     jobq_slice queue;
@@ -631,6 +684,8 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
 
 /* ---- the handle ------------------------------------------------------------------------------ */
 
+/* Returns the handle that writes the rows which other producers need too. That is a view's parent,
+ * except on SQLite, where the parent would wait for the application's own write lock. */
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
 {
     return queue->parent && !((view *)queue)->sql->has_single_writer ? queue->parent : queue;
@@ -685,7 +740,7 @@ int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_
     v->execute = execute_fn;
     v->user_data = user_data;
     v->connection_id = connection_id;
-    v->driver.close = real->close;
+    v->driver.close = real->close; /* for v->builder */
     rc = v->sql->has_single_writer ? 0 : real->open(&parent->store->config, &v->builder);
     if (rc < 0)
         jobq_view_free(&v->queue);

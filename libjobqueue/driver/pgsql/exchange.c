@@ -3,24 +3,23 @@
  * The exchange is a worker's main operation. In one call of the stored function in
  * sql/functions/exchange.sql, it settles the worker's finished jobs, that is, stores their outcomes
  * (settle.c), and reserves up to `want` new jobs (reserve.c).
- *
- * To save round trips, the call also carries:
- * - marks: the positions at which the index scans start, to skip deleted rows (scan_start.c);
- * - wakeups: the notifications of new jobs that this call responds to (wakeup.c);
- * - the running list: the started jobs, which count as crashed if the worker dies.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 
-/* A worker that has been busy for this long stops being a listener, that is, pushes no longer
- * notify it (wait.c). */
+/* An idle worker registers as a listener, so that pushes notify it (wait.c). It deregisters once it
+ * has been busy for this long. */
 enum { LISTENER_LINGER_US = 1000000 };
 
 /* Sets the output fields of `exchange`. The first row of the result holds a summary, and the
  * reserved jobs follow. The summary is an array of integers that is consumed from left to right:
- * five single values, each queue's status, each queue's scan result, and the accepted outcomes. */
+ *
+ * - the server's time, when maintenance is next due, and when the next delayed job is due;
+ * - a version that changes with each pause, resume, restart or cancel request;
+ * - whether the list of running jobs was stored;
+ * - each queue's status, each queue's scan result, and the accepted outcomes. */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
 {
@@ -51,6 +50,53 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     return jobq__pgsql_read_settled(&summary, exchange);
 }
 
+static bool is_listener(const pgsql_store *store)
+{
+    return store->listener_expires_us != 0;
+}
+
+/* Adds the arguments that say which jobs to reserve. */
+static void add_reserve_args(pgsql_store *store, pgsql_params *args, const jobq_exchange *exchange,
+                             size_t queue_count, int64_t nonce)
+{
+    jobq__pgsql_add_text_array(args, exchange->queues, queue_count);
+    /* Where each queue's index scan starts, so that it skips deleted rows (scan_start.c). */
+    jobq__pgsql_add_marks(store, args, exchange->queues, queue_count);
+    /* The limits on all jobs, on the jobs recovered from dead workers, and on payload bytes. */
+    jobq__pgsql_add_int(args, (int64_t)exchange->want);
+    jobq__pgsql_add_int(args, (int64_t)exchange->want_rescued);
+    jobq__pgsql_add_int(args, (int64_t)exchange->want_bytes);
+    jobq__pgsql_add_int(args, nonce);
+    /* Where the scan for delayed jobs that have become due starts. */
+    jobq__pgsql_add_int(args, jobq__pgsql_begin_due_scan(store));
+}
+
+/* Adds the updates of the worker's own state, which travel with the exchange to save round
+ * trips. */
+static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_exchange *exchange,
+                            size_t queue_count, bool deregister)
+{
+    jobq__pgsql_add_optional_int(args, is_listener(store), store->listener_key);
+    jobq__pgsql_add_bool(args, deregister);
+    /* The notifications of new jobs that this call responds to (wakeup.c). */
+    jobq__pgsql_take_due_wakeups(store, args, exchange->queues,
+                                 exchange->want > 0 ? queue_count : 0);
+    /* The started jobs, which count as crashed if the worker dies. */
+    jobq__pgsql_add_running(args, exchange->running, exchange->running_count);
+}
+
+/* Finds out why nothing was reserved. The stored function skips the ready jobs that another
+ * transaction has locked. If there are any, the caller must not mistake the queues for empty. */
+static int check_for_locked_jobs(pgsql_store *store, jobq_exchange *exchange, size_t queue_count)
+{
+    const int rc =
+        jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);
+
+    if (exchange->skipped_locked)
+        exchange->exhausted = false;
+    return rc;
+}
+
 /* Calls the stored function once. exchange->settled is set as soon as the outcomes are committed,
  * so it can be true after an error. */
 static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
@@ -60,9 +106,8 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     /* The worker must present this random number to acknowledge the jobs that it reserves now. */
     const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */);
     const bool wants_jobs = exchange->want > 0 && queue_count > 0;
-    const bool is_listener = store->listener_expires_us != 0;
     const bool deregister =
-        is_listener && jobq__clock_mono_us() - store->wait_ended_us > LISTENER_LINGER_US;
+        is_listener(store) && jobq__clock_mono_us() - store->wait_ended_us > LISTENER_LINGER_US;
     pgsql_params args = {0};
     PGresult *res;
     bool reserved_any;
@@ -71,20 +116,12 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_text(&args, exchange->worker);
     jobq__pgsql_add_int(&args, exchange->lease_ms);
     jobq__pgsql_add_settlements(&args, exchange);
-    jobq__pgsql_add_text_array(&args, exchange->queues, queue_count);
-    jobq__pgsql_add_marks(store, &args, exchange->queues, queue_count);
-    jobq__pgsql_add_int(&args, (int64_t)exchange->want);
-    jobq__pgsql_add_int(&args, (int64_t)exchange->want_rescued);
-    jobq__pgsql_add_int(&args, (int64_t)exchange->want_bytes);
-    jobq__pgsql_add_int(&args, nonce);
-    jobq__pgsql_add_int(&args, jobq__pgsql_begin_due_scan(store));
-    jobq__pgsql_add_optional_int(&args, is_listener, store->listener_key);
-    jobq__pgsql_add_bool(&args, deregister);
-    jobq__pgsql_take_due_wakeups(store, &args, exchange->queues,
-                                 exchange->want > 0 ? queue_count : 0);
-    jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
-    jobq__pgsql_add_bool(&args, exchange->skip_locked);
+    add_reserve_args(store, &args, exchange, queue_count, nonce);
+    add_worker_args(store, &args, exchange, queue_count, deregister);
+    jobq__pgsql_add_bool(&args, exchange->skip_locked); /* settling must not wait for row locks */
 
+    /* If the connection breaks, the outcomes may or may not be stored, and the error must say
+     * so. */
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
                          exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
@@ -96,15 +133,22 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     rc = read_result(store, res, exchange, queue_count, nonce);
     reserved_any = PQntuples(res) > 1;
     PQclear(res);
-    if (rc < 0 || !wants_jobs || reserved_any || !exchange->want_skipped_locked)
+    if (rc < 0 || reserved_any)
         return rc;
-
-    /* Nothing was reserved, but the query skips jobs that another transaction has locked. The
-     * caller has asked whether there are any, so as not to mistake the queues for empty. */
-    rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);
-    if (exchange->skipped_locked)
-        exchange->exhausted = false;
+    if (wants_jobs && exchange->want_skipped_locked)
+        return check_for_locked_jobs(store, exchange, queue_count);
     return rc;
+}
+
+/* A job should have at most one row in the tables ready, rescued and reserved together. If it has
+ * more, reserving it again causes a unique violation. This deletes the surplus rows. */
+static int delete_surplus_rows(pgsql_store *store, const jobq_exchange *exchange)
+{
+    pgsql_params args = {0};
+
+    jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);
+    return jobq__pgsql_run_integers(store, SQL_DELETE_STALE_ENTRIES, &args, PG_SAFE_TO_RETRY, NULL,
+                                    0);
 }
 
 int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
@@ -118,17 +162,12 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         return rc;
     rc = try_exchange(store, exchange);
     if (rc == JOBQ_EINVAL && exchange->want > 0 && jobq__pgsql_last_error_is(unique_violation)) {
-        /* A job has more than one row in the tables ready, rescued and reserved, and cannot be
-         * reserved twice. Delete the surplus rows and try again. */
-        pgsql_params args = {0};
-
-        jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);
-        rc = jobq__pgsql_run_integers(store, SQL_DELETE_STALE_ENTRIES, &args, PG_SAFE_TO_RETRY,
-                                      NULL, 0);
+        rc = delete_surplus_rows(store, exchange);
         rc = rc ? rc : try_exchange(store, exchange);
     }
 
-    /* Tell the caller if the outcomes were not stored because another transaction had a lock. */
+    /* Tell the caller if settling failed because another transaction has locked one of the finished
+     * jobs. The caller then settles the other jobs without that one. */
     exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
                            exchange->settle_count > 0 &&
                            jobq__pgsql_last_error_is(lock_not_available);

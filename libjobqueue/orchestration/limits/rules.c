@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes rules: the limits and pauses of a queue, as the user set them. A limit for one
- * group has its own key. All other rules are "shared": they are one record, which has the queue's
- * own limit, the pauses, and the limits for prefixes of groups and for "selectors" (job names, tags
- * and arguments).
+ * Reads and writes rules. A rule is a limit or a pause, as the user set it. It applies to a whole
+ * queue, or to a subject, which is one of:
+ *
+ * - a group of jobs, such as "customer-7";
+ * - a prefix of groups, such as "customer-*";
+ * - a selector: a job name, a tag or an argument.
  *
  * Several rules can match a group. Each option then comes from the most specific rule that sets it,
- * so "customer-7" overrides "customer-*", which overrides "*".
+ * so "customer-7" overrides "customer-*", which overrides "*". An option that is not set is 0.
  *
- * A group is a set of jobs that share limits, such as those of one customer. A rule's "subject" is
- * the group, prefix, name, tag or argument that it applies to. An option that is not set is 0.
+ * Rules are stored in the queue's key-value map. A limit for one group has its own key, because
+ * there may be very many. All other rules share one key, and are therefore called shared rules.
  */
 #include "orchestration/limits/rules.h"
 
@@ -27,6 +29,7 @@ bool jobq__rule_is_empty(const jobq__rule *rule)
            !rule->paused_until_ms;
 }
 
+/* Whether the rule is a pause that is over. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule)
 {
     return rule->paused_until_ms > 0 && rule->paused_until_ms <= txn->now_ms;
@@ -46,7 +49,7 @@ static void encode_rule(jobq__buf *out, const jobq__rule *rule)
     jobq__encode_int(out, rule->per_ms);
     jobq__encode_int(out, rule->weight);
     jobq__buf_addc(out, (char)rule->ordered);
-    jobq__encode_bytes(out, rule->attribution);
+    jobq__encode_bytes(out, rule->attribution); /* who set the rule */
 }
 
 static jobq__rule decode_rule(jobq__decoder *in)
@@ -63,6 +66,7 @@ static jobq__rule decode_rule(jobq__decoder *in)
     return rule;
 }
 
+/* Returns false if the value is corrupt. A corrupt or absent value gives an empty rule. */
 bool jobq__rule_decode(jobq_slice value, jobq__rule *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -88,7 +92,7 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
         return;
     }
     encode_rule(jobq__txn_encoder(txn), rule);
-    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn)); /* the encoded bytes and a checksum */
 }
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn)
@@ -96,6 +100,8 @@ jobq_slice jobq__shared_rules_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_SHARED_RULES, jobq__slice(NULL, 0));
 }
 
+/* The stored value has the limit of the whole queue, followed by the rules that have a subject.
+ * Returns false if it is corrupt. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
@@ -118,17 +124,25 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
     return false;
 }
 
+/* Sets the flags that workers receive with every fetch. LIMITED says that the whole queue has a
+ * limit. SELECTIVE says that each fetched job must be compared with the rules. */
+static void update_queue_flags(jobq__txn *txn, const jobq__shared_rules *rules)
+{
+    txn->flags &= (uint8_t) ~(JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE);
+    if (!jobq__rule_is_empty(&rules->queue))
+        txn->flags |= JOBQ_QUEUE_LIMITED;
+    for (size_t i = 0; i < rules->count; i++)
+        if (jobq__rule_has_selector(&rules->items[i]) || rules->items[i].rule.paused_until_ms)
+            txn->flags |= JOBQ_QUEUE_SELECTIVE;
+}
+
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
 {
     const jobq_slice key = jobq__shared_rules_key(txn);
     jobq__buf *value = jobq__txn_encoder(txn);
 
-    /* Workers see these flags with every fetch. LIMITED says that the whole queue has a limit.
-     * SELECTIVE says that each fetched job must be compared with the rules. */
-    txn->flags &= (uint8_t) ~(JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE);
-    if (!jobq__rule_is_empty(&rules->queue)) {
-        txn->flags |= JOBQ_QUEUE_LIMITED;
-    } else if (rules->count == 0) {
+    update_queue_flags(txn, rules);
+    if (jobq__rule_is_empty(&rules->queue) && rules->count == 0) {
         jobq__txn_delete(txn, key);
         return;
     }
@@ -140,12 +154,12 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__encode_bytes(value, item->subject);
         encode_rule(value, &item->rule);
         jobq__encode_int(value, item->rule.paused_until_ms);
-        if (jobq__rule_has_selector(item) || item->rule.paused_until_ms)
-            txn->flags |= JOBQ_QUEUE_SELECTIVE;
     }
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
+/* Returns the group as the user wrote it, such as "customer-7" or "customer-*", or "" for a
+ * selector. A prefix is stored without its "*". */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 {
     const jobq_slice subject = item->subject;
@@ -162,7 +176,7 @@ bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group)
     if (jobq__rule_has_selector(item) || !jobq__group_is_visible(group))
         return false;
     if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
-        group.n = item->subject.n;
+        return jobq__slice_compare(item->subject, jobq__slice(group.p, item->subject.n)) == 0;
     return jobq__slice_compare(item->subject, group) == 0;
 }
 
@@ -192,6 +206,7 @@ void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific)
         rule->paused_until_ms = specific->paused_until_ms;
 }
 
+/* Combines all rules that match the group. Returns false if the group's own rule is corrupt. */
 bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
                           jobq__rule *out)
 {

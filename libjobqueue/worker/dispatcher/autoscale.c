@@ -6,9 +6,6 @@
  * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
  * shrinks by each child that has been idle for `scale_down_after`. The size is kept in shared
  * memory, where the master process reads it and forks the missing children.
- *
- * A child that is due for recycling gets its replacement in advance. One of the two is on standby,
- * where it receives no jobs.
  */
 #include "worker/dispatcher/autoscale.h"
 
@@ -45,9 +42,9 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
 
 /* ---- growing --------------------------------------------------------------------------------- */
 
-/* Whether the pool has all of its children and none is idle. One that is still starting does not
- * count, so a slow start causes no further growth. One that is stuck (it is not starting its next
- * job) does count. */
+/* Whether the pool has all of its children and none is idle. While a new child is still booting,
+ * the result is false, so that a slow boot causes no further growth. A stuck child, which fails to
+ * pick up its next job, counts as busy. */
 static bool are_all_busy(const jobq__scheduler *scheduler)
 {
     int64_t started = 0;
@@ -57,6 +54,8 @@ static bool are_all_busy(const jobq__scheduler *scheduler)
     return scheduler->input.fetch.idle_children == 0 && started >= pool_size(scheduler);
 }
 
+/* Whether this worker has fetched jobs that wait, in the dispatcher or behind a child's running
+ * job. */
 static bool has_prefetched_jobs(const jobq__scheduler *scheduler)
 {
     size_t count = (size_t)scheduler->input.jobs.prefetched;
@@ -77,8 +76,8 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
                              .out = &scheduler->scratch};
     int rc;
 
-    /* A job with a rate or concurrency limit waits in the state "blocked". It is runnable if its
-     * limit has room for it. */
+    /* Jobs with a rate or concurrency limit wait in the state "blocked", so the list of ready jobs
+     * would miss them. They count if their limit would let one start now. */
     if (jobq__coordination_has_runnable(scheduler, queue))
         return 1;
     jobq__batch_reset(list.out);
@@ -88,19 +87,22 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
         return rc;
     if (!jobq__coordination_must_block(scheduler, list.out->first))
         return 1;
-    /* This ready job is subject to a limit. Have it moved to the blocked jobs, so that a later
-     * check can tell whether it is runnable. */
+    /* The job is listed as ready, but has yet to pass a limit, so another child might not be
+     * allowed to start it. Have such jobs moved to "blocked", where the test above covers them next
+     * time. */
     jobq__coordination_request_blocking(scheduler, queue);
     return 0;
 }
 
 static bool are_jobs_waiting(jobq__scheduler *scheduler)
 {
-    int rc = has_prefetched_jobs(scheduler);
+    int rc = 0;
 
+    if (has_prefetched_jobs(scheduler))
+        return true;
     for (size_t i = 0; i < scheduler->active->queue_count && rc == 0; i++)
         rc = has_startable_job(scheduler, scheduler->active->queues[i]);
-    /* This error must not hold up the jobs. The worker's other store calls detect an outage. */
+    /* An error is only logged. If the store is down, the worker's other calls will notice. */
     if (rc < 0 && jobq__scheduler_should_log(scheduler, "autoscale", scheduler->id))
         jobq__logger_warning(scheduler->logger, "cannot check whether to add processes: %s",
                              jobq_error_message(jobq_error_last()));
@@ -110,13 +112,15 @@ static bool are_jobs_waiting(jobq__scheduler *scheduler)
 static bool could_use_another_child(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
+    const bool jobs_may_become_ready = input->fetch.round_pending;
 
-    /* round_pending means that blocked or scheduled jobs may be about to become ready. */
     if (input->fetch.idle_children > 0 && jobq__policy_queues_are_empty(input) &&
-        !input->fetch.round_pending)
+        !jobs_may_become_ready)
         return false; /* an existing child has nothing to do */
-    if (input->fetch.vetoed || atomic_load(&scheduler->control_block->app_outage.since_ms))
-        return false; /* the application accepts no jobs now */
+    if (input->fetch.vetoed)
+        return false; /* the application's `looping` listeners refuse new jobs */
+    if (atomic_load(&scheduler->control_block->app_outage.since_ms))
+        return false; /* the application has an outage */
     return jobq__policy_may_fetch(input) && jobq__scheduler_is_connected(scheduler);
 }
 
@@ -143,13 +147,13 @@ static void grow_if_needed(jobq__autoscale *state, jobq__scheduler *scheduler)
 
 /* ---- shrinking ------------------------------------------------------------------------------- */
 
-/* Whether the pool has more children than its size, so that this one can exit without a resize.
- * Children that are due for recycling are counted separately from the others, because each may
- * already have its replacement: a pool of 4 may have 4 of each kind.
+/* Whether the pool has more children than its size, so that this child can exit without a resize.
+ * That happens, for example, if an extra child was started to run event listeners while all others
+ * were busy (scheduler/long_wait.c).
  *
- * A surplus arises if a child was removed and its replacement remained, if a dispatcher died while
- * it was removing one, or if an extra child was started to run listeners
- * (scheduler/long_wait.c). */
+ * A child that will soon be restarted (recycle_due) gets its replacement in advance. A pool of 4
+ * may thus have 4 old and 4 new children, none of them surplus. Therefore an old child is counted
+ * only with the old ones, and a new child with the new ones. */
 static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     const uint32_t recycle_due = atomic_load(&child->slot->recycle_due);
@@ -161,27 +165,33 @@ static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state
     return count > pool_size(scheduler);
 }
 
-/* Asks a child that has been idle for long enough to exit, if it is surplus or the pool may shrink.
- * Only this process assigns jobs, so the child cannot have received one in the meantime. */
-static void remove_if_unneeded(jobq__scheduler *scheduler, jobq__child_state *child)
+/* Asks an idle child to exit. Only this process assigns jobs, so the child cannot have received one
+ * in the meantime. */
+static void request_exit(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    atomic_store(&child->slot->exit_requested, 1);
+    jobq__slot_wake(child->slot);
+    jobq__demand_refresh(scheduler); /* recomputes how many jobs the children can take */
+}
+
+static void handle_idle_timeout(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     char reason[64];
 
-    if (!is_surplus(scheduler, child)) {
-        /* A child on standby is idle even in a busy pool. Its idle time starts again. */
-        if (child->standby)
-            child->retire_at_ms = 0;
-        if (child->standby || pool_size(scheduler) <= scheduler->settings->processes)
-            return;
+    if (is_surplus(scheduler, child)) {
+        request_exit(scheduler, child);
+    } else if (child->standby) {
+        /* While an old child and its replacement both exist, one is on standby and gets no jobs. It
+         * would be idle even in a busy pool, so only restart its timer. */
+        child->retire_at_ms = 0;
+    } else if (pool_size(scheduler) > scheduler->settings->processes) {
         jobq__format(reason, sizeof(reason), "child %d was idle for %g s",
                      (int)atomic_load(&child->slot->pid),
                      (double)scheduler->settings->scale_down_after_ms / 1000);
         /* The size is lowered first, or the master would replace the child. */
         resize(scheduler, pool_size(scheduler) - 1, reason);
+        request_exit(scheduler, child);
     }
-    atomic_store(&child->slot->exit_requested, 1);
-    jobq__slot_wake(child->slot);
-    jobq__demand_refresh(scheduler);
 }
 
 /* Keeps an idle timer per child (retire_at_ms, 0 while it is not idle). Acts on the timers that
@@ -202,8 +212,10 @@ static void remove_idle_children(jobq__scheduler *scheduler)
         if (scheduler->now_ms < child->retire_at_ms) {
             if (*poll_at_ms == 0 || child->retire_at_ms < *poll_at_ms)
                 *poll_at_ms = child->retire_at_ms;
-        } else if (jobq__ring_is_empty(&child->slot->jobs)) { /* it has handled its events */
-            remove_if_unneeded(scheduler, child);
+        } else if (jobq__ring_is_empty(&child->slot->jobs)) {
+            /* That ring buffer also carries events for listeners, which the child must read
+             * first. */
+            handle_idle_timeout(scheduler, child);
         }
     }
 }

@@ -4,12 +4,9 @@
  * PREFETCHED (waiting here), ASSIGNED (sent to a child process), ENDED (the outcome is known) and
  * FREE (the outcome is stored, or "settled").
  *
- * Terms:
- * - The dispatcher is the process that runs this code. It is replaced if it crashes.
- * - A job's `delivery` is the part of it that is in shared memory and survives such a crash.
- * - child->slot is a child's shared memory, and delivery->slot is the index of the job's child.
- * - A "hook" job runs the `failed` callback of a dead job.
- * - A fetch batch owns the memory of the jobs of one fetch, and counts them in `jobs`.
+ * In a worker with children, this code runs in the dispatcher, the process that fetches jobs. If
+ * the dispatcher crashes, a new one takes over its jobs. Each job therefore has a part in shared
+ * memory, its `delivery`.
  */
 #include "worker/scheduler/job_table.h"
 
@@ -67,10 +64,25 @@ jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token tok
     return NULL;
 }
 
-/* Returns NULL in a worker without children. */
+/* Returns the child to which the job is assigned, or NULL in a worker without children. Each child
+ * has a slot of shared memory, child->slot, whose index is delivery->slot. */
 static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
+}
+
+/* A child refers to a job by its delivery number. Returns the job's place in the lookup table for
+ * these numbers. */
+static jobq__inflight **lookup_entry(jobq__child_state *child, const jobq__inflight *inflight)
+{
+    return &child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY];
+}
+
+/* The jobs of one fetch share a block of memory, which is released with the last of them. */
+static void unref_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
+{
+    if (--fetch->jobs == 0)
+        jobq__jobs_release_batch(scheduler, fetch);
 }
 
 /* ---- phases ---------------------------------------------------------------------------------- */
@@ -84,6 +96,8 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
     if (!inflight)
         return NULL;
     jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
+
+    /* Clear the entry, but keep its shared memory and its buffer for progress reports. */
     delivery = inflight->delivery;
     progress = inflight->progress;
     memset(inflight, 0, sizeof(*inflight));
@@ -94,7 +108,8 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
     return inflight;
 }
 
-/* Failure hooks run before other jobs, in the order in which they were fetched. */
+/* A hook job runs the `failed` callback of a dead job. Hook jobs run before other jobs, in the
+ * order in which they were fetched. */
 static void insert_hook(jobq__inflight_list *prefetched, jobq__inflight *hook)
 {
     jobq__inflight *next = prefetched->first;
@@ -107,12 +122,13 @@ static void insert_hook(jobq__inflight_list *prefetched, jobq__inflight *hook)
 void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    scheduler->jobs->hooks += inflight->delivery->is_hook_job;
-    scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
-    if (inflight->delivery->is_hook_job)
+    if (inflight->delivery->is_hook_job) {
+        scheduler->jobs->hooks++;            /* counted until it is FREE */
+        scheduler->input.hooks.unfinished++; /* counted until it has ENDED */
         insert_hook(&scheduler->jobs->prefetched, inflight);
-    else
+    } else {
         jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
+    }
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
 }
 
@@ -125,7 +141,7 @@ void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->assigned++;
     if (!child)
         return;
-    child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
+    *lookup_entry(child, inflight) = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
 }
 
@@ -137,8 +153,8 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
     if (!child)
         return;
     jobq__inflight_list_remove(&child->assigned, inflight);
-    if (child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] == inflight)
-        child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] = NULL;
+    if (*lookup_entry(child, inflight) == inflight)
+        *lookup_entry(child, inflight) = NULL;
 }
 
 void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -150,14 +166,14 @@ void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
 }
 
+/* Takes a job back from its child, unless the child has already started it. */
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (jobq__slot_revoke(child_of(scheduler, inflight)->slot, inflight->delivery->number))
         jobq__jobs_unassign(scheduler, inflight);
 }
 
-/* Removes the job from the list and the counters of its current phase. Progress that has not been
- * written yet is no longer written periodically ("dirty"), but with the outcome ("unsaved"). */
+/* Removes the job from the list and the counters of its current phase. */
 static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
@@ -166,6 +182,9 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
         remove_from_child(scheduler, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
         jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
+
+    /* If the handler's last progress report still waits for the periodic write, it is now left to
+     * be stored with the outcome. */
     if (inflight->progress_dirty) {
         inflight->progress_dirty = false;
         inflight->progress_unsaved = true;
@@ -201,7 +220,8 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__child_state *child = child_of(scheduler, inflight);
 
     inflight->lost = true;
-    scheduler->input.hooks.poll |= inflight->delivery->is_hook_job; /* it may be ready again */
+    if (inflight->delivery->is_hook_job)
+        scheduler->input.hooks.poll = true; /* the store may offer the hook job again */
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__jobs_drop(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
@@ -213,7 +233,7 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 }
 
 /* Lets the child reuse its overflow buffer, which holds one large result. Call this before freeing
- * the delivery. Otherwise a dispatcher crash could leave the buffer occupied forever. */
+ * the delivery: in the other order, a crash in between would leave the buffer occupied forever. */
 static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__slot *slot = child_of(scheduler, inflight)->slot;
@@ -236,30 +256,30 @@ static bool copy_unless_owned(jobq_slice *bytes, char **own)
     return *own != NULL;
 }
 
-/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock.
- *
- * A child cannot reuse its result buffers, or be replaced, while a job refers to them
- * (counted_in_child). The error and result are therefore copied to the heap, and the outcome to the
- * delivery, where a new dispatcher would find it. If memory runs out, they stay in the child. */
-void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* Copies the outcome to shared memory, where a new dispatcher would find it after a crash. */
+static void save_outcome_in_delivery(const jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
 
-    scheduler->jobs->postponed += !inflight->postponed;
-    inflight->postponed = true;
-    if (!inflight->counted_in_child ||
-        !copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
-        !copy_unless_owned(&inflight->result_data, &inflight->own_result))
-        return;
-
-    /* A new payload for the retry (a "revision") is only on the heap, and would be lost in a crash.
-     * STOPPED makes a new dispatcher repeat the attempt instead. */
+    /* The handler may have asked for a retry with a new payload (a revision). A crash would lose
+     * that payload, so STOPPED makes the new dispatcher repeat the attempt instead. */
     delivery->postponed.outcome =
         jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
     delivery->postponed.delay_ms = inflight->delay_ms;
     delivery->postponed.ran_us = inflight->ran_us;
     delivery->postponed.has_done_statement = inflight->has_done_statement;
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
+}
+
+/* An ended job's error and result are at first in its child's shared memory, and the job is counted
+ * in child->unsettled. While that count is above 0, the child cannot reuse the memory or be
+ * replaced. This frees the child by copying both to the heap, unless memory runs out. */
+static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
+        !copy_unless_owned(&inflight->result_data, &inflight->own_result))
+        return;
+    save_outcome_in_delivery(inflight);
 
     if (inflight->result_in_overflow)
         release_result_buffer(scheduler, inflight);
@@ -267,27 +287,43 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->result_in_overflow = inflight->counted_in_child = false;
 }
 
-void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock. The
+ * lock may last long, and must not hold up the job's child. */
+void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    leave_phase(scheduler, inflight);
-    scheduler->jobs->postponed -= inflight->postponed;
-    scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
-    if (inflight->marked_running)
-        scheduler->jobs->running_list_changed = true;
-    if (inflight->ran) {
-        scheduler->jobs->ran--;
-        atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
-    }
+    if (!inflight->postponed)
+        scheduler->jobs->postponed++;
+    inflight->postponed = true;
+    if (inflight->counted_in_child)
+        move_result_out_of_child(scheduler, inflight);
+}
 
-    if (inflight->fetch && --inflight->fetch->jobs == 0)
-        jobq__jobs_release_batch(scheduler, inflight->fetch);
+static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->fetch)
+        unref_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
         release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result);
     jobq__inflight_set_log(inflight, (jobq__job_log){0});
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
+}
 
+/* Frees the job's entry, in any phase. This does not write to the store. */
+void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    leave_phase(scheduler, inflight);
+    scheduler->jobs->postponed -= inflight->postponed;
+    scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
+    if (inflight->marked_running)
+        scheduler->jobs->running_list_changed = true; /* the store still lists it as running */
+    if (inflight->ran) {                              /* see jobq__jobs_count_run */
+        scheduler->jobs->ran--;
+        atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
+    }
+
+    release_memory(scheduler, inflight);
     inflight->phase = JOBQ__INFLIGHT_FREE;
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_NONE);
     jobq__inflight_list_prepend(&scheduler->jobs->unused, inflight);
@@ -295,9 +331,9 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 /* ---- state of one job ------------------------------------------------------------------------ */
 
-/* Counts the job towards max_jobs, but only locally. jobq__jobs_drop adds it to the shared counter
- * jobs_run when the job is settled. If the dispatcher crashes before that, its replacement reads
- * the job's result again and would otherwise count the job twice. */
+/* Counts the job towards the option max_jobs, at first only in this process. jobq__jobs_drop moves
+ * the count to shared memory. Doing so now could count the job twice, because after a crash the new
+ * dispatcher reads the results of unsettled jobs again. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job)
@@ -307,7 +343,8 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 }
 
 /* Applies the retry policy, once, and saves its decision (done, retry, dead, ...) in
- * inflight->disposition. For a job without a handler, this may read the store. */
+ * inflight->disposition. If this worker has no handler for the job, the store may be asked whether
+ * another worker has one. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -344,6 +381,8 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
         scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
     const uint32_t used = slot ? atomic_load_explicit(&slot->runs_used, memory_order_acquire) : 0;
 
+    /* A child may run several jobs at once, each with a "run" entry in the slot. A handler that
+     * asks for the statement writes its job's delivery number there. */
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
         if (atomic_load(&jobq__slot_run(slot, i)->done_statement_delivery) ==
             inflight->delivery->number)
@@ -374,32 +413,44 @@ void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fet
     scheduler->jobs->free_batches = fetch;
 }
 
+/* Copies only the fields that are still read after a job has started. Returns NULL if memory runs
+ * out. */
+static jobq_record *copy_started_record(jobq_batch *batch, const jobq_record *record)
+{
+    jobq_record *copy = jobq_batch_add(batch);
+
+    if (!copy)
+        return NULL;
+    copy->header = jobq_batch_copy(batch, record->header.p, record->header.n);
+    copy->body = jobq_batch_copy(batch, record->body.p, record->body.n);
+    copy->priority = record->priority;
+    if (record->group.p) {
+        copy->group = jobq_batch_copy(batch, record->group.p, record->group.n);
+        if (!copy->group.p)
+            return NULL;
+    }
+    return copy->header.p && copy->body.p ? copy : NULL;
+}
+
 /* Copies a running job into a batch of its own, so that it does not keep the other jobs of its
  * fetch in memory. Does nothing if memory runs out. */
 void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    const jobq_record *record = inflight->record;
-    jobq__fetch_batch *private_batch =
-        record && inflight->fetch->batch.count > 1 ? jobq__jobs_acquire_batch(scheduler) : NULL;
-    jobq_record *copy;
+    jobq__fetch_batch *private_batch;
+    const jobq_record *copy;
 
+    if (!inflight->record || inflight->fetch->batch.count <= 1)
+        return;
+    private_batch = jobq__jobs_acquire_batch(scheduler);
     if (!private_batch)
         return;
-    /* After the start, only these fields are read from the record. */
-    copy = jobq_batch_add(&private_batch->batch);
-    if (copy) {
-        copy->header = jobq_batch_copy(&private_batch->batch, record->header.p, record->header.n);
-        copy->body = jobq_batch_copy(&private_batch->batch, record->body.p, record->body.n);
-        copy->priority = record->priority;
-        if (record->group.p)
-            copy->group = jobq_batch_copy(&private_batch->batch, record->group.p, record->group.n);
-    }
-    if (!copy || !copy->header.p || !copy->body.p || (record->group.p && !copy->group.p)) {
+    copy = copy_started_record(&private_batch->batch, inflight->record);
+    if (!copy) {
         jobq__jobs_release_batch(scheduler, private_batch);
         return;
     }
-    if (--inflight->fetch->jobs == 0)
-        jobq__jobs_release_batch(scheduler, inflight->fetch);
+
+    unref_batch(scheduler, inflight->fetch);
     private_batch->jobs = 1;
     inflight->fetch = private_batch;
     inflight->record = copy;

@@ -7,8 +7,14 @@
 -- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
 -- its worker's lease expired).
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- `@.` stands for the store's schema. A name in braces is a constant or a piece of SQL from
+-- ../queries/common.sql. ENTRY_POINT, for example, sets the search path and the planner's options.
 
+-- Counts a queue's jobs by state. Two counts overlap with the others: `cancelled` is a part of
+-- `dead`, and `retrying` counts the jobs that wait for another attempt after a failure.
+--
+-- A job with `is_successor` waits for an earlier job to release their common unique key, so it
+-- counts as delayed even if it is due.
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
     OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint,
@@ -41,11 +47,19 @@ BEGIN
 END $$;
 
 -- Counts one page of a queue's unfinished jobs, so that a large queue needs no long statement.
--- `part` names the table. The page has up to max_jobs entries after the index position after_*,
--- where the lane is a blocked job's group and the rank encodes the priority. Returns their number
--- and the position of the last one, or NULLs if the page is empty.
+-- `part` is the table to count: 'ready', 'delayed' or 'blocked'. The part 'other' has the rescued
+-- and reserved jobs, which are few and are counted at once.
 --
--- The part 'other' has the rescued and reserved jobs, which are few and are counted at once.
+-- This is keyset pagination. The page has up to max_jobs entries after the position after_*. The
+-- result is their number and the position of the last one, or NULLs if the page is empty. A
+-- position consists of these columns:
+--
+--     part       lane          rank        time            seq
+--     ready      (unused)      rank        available_at    seq
+--     delayed    (unused)      (unused)    due             seq
+--     blocked    group_name    place       available_at    seq
+--
+-- `rank` and `place` are sort keys that derive from the job's priority.
 CREATE OR REPLACE FUNCTION @.count_backlog(
     queue_name text, part text, max_jobs bigint,
     after_lane bytea, after_rank bigint, after_time bigint, after_seq bigint,
@@ -58,7 +72,7 @@ BEGIN
             + (SELECT count(*) FROM @.queue_reservations(queue_name));
         RETURN;
     END IF;
-    -- Only one branch of the UNION returns rows. The descending sort picks the last of them.
+    -- Only one branch of the UNION returns rows. Sorting by position (columns 2-5) finds the last.
     SELECT count(*) OVER (), page.* INTO total, last_lane, last_rank, last_time, last_seq FROM (
         (SELECT ''::bytea, e.rank, e.available_at, e.seq FROM @.ready e
             WHERE part = 'ready' AND e.queue = queue_name
@@ -78,9 +92,16 @@ BEGIN
     ) page ORDER BY 2 DESC, 3 DESC, 4 DESC, 5 DESC LIMIT 1;
 END $$;
 
--- Returns the names of all queues. There is no table of them: a queue exists while it has jobs,
--- current metrics, a capacity, data of limits, schedules or flows (`kv`), or unprocessed events
--- (`journal`). Each recursive query is a SELECT DISTINCT that reads one index entry per queue.
+-- Returns the names of all queues. There is no table of them. A queue exists while it has any of:
+--
+-- - jobs (with_jobs);
+-- - metrics that have not expired (with_metrics);
+-- - limits, schedules or flows, which are in the key-value table (with_keys);
+-- - job events in the journal that no worker has processed yet (with_entries);
+-- - a capacity.
+--
+-- Each recursive query is a fast SELECT DISTINCT (a loose index scan). It starts with the name '',
+-- which the result excludes, and repeatedly looks up the next greater name.
 CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
