@@ -14,6 +14,7 @@
  * Start with jobq_driver at the end of this file, which lists the operations. The other types are
  * their parameters. They use these terms (see also doc/reference/glossary.md):
  *
+ * - A job's body is its payload, and its header holds its encoded options.
  * - A delivery is one reservation of a job by a worker. To settle the job is to record the outcome.
  * - To rescue a job is to take it back from a worker whose lease has expired.
  * - A failure-hook job is an internal job that runs a dead job's `failed` callback.
@@ -25,6 +26,7 @@
  *   that counts a group's newly blocked jobs.
  * - Attachments are a job's key-value pairs, which hold the results of its steps (parts of a
  *   handler that a retry does not repeat) and the signals (messages) that were sent to it.
+ * - A unique key is owned by one job at a time. A successor is a job that waits to take it over.
  * - A view is a queue handle that writes through the application's own database connection.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_H
@@ -42,7 +44,9 @@ typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases;
     int64_t suspensions; /* runs that ended to wait for a time, a signal or child jobs */
-    int64_t stalls;  /* consecutive deliveries that were cut short without using a try of the job */
+    /* Consecutive deliveries that were cut short without using a try, as when a worker dies with a
+     * prefetched job that it has not started. */
+    int64_t stalls;
     int64_t snoozes; /* times postponed because no handler was registered */
     /* A stopwatch for the option unknown_handler_timeout. snoozed_since_ms is when it was last
      * started, or 0 while it is stopped. snoozed_for_ms is the time that it had measured before. */
@@ -52,18 +56,22 @@ typedef struct {
 /* A job in a group runs only after the coordinator has admitted it. These flags record the
  * admission (doc/internals/coordination.md). */
 enum {
-    JOBQ_ADMISSION_ADMITTED = 1,     /* the job may be ready or reserved */
-    JOBQ_ADMISSION_ORDERED = 2,      /* the job keeps its turn while it waits for a retry */
-    JOBQ_ADMISSION_RATE_LIMITED = 4, /* opaque to drivers: the admission is good for one start */
-    JOBQ_ADMISSION_STARTED = 8,      /* set by JOBQ_OP_STARTED */
-    /* The job is still blocked, and holds up the jobs behind it. Removing or replacing a job that
-     * has any flag writes a journal entry, so this flag lets the coordinator learn when it is
-     * gone. */
+    JOBQ_ADMISSION_ADMITTED = 1, /* the job may be ready or reserved */
+    JOBQ_ADMISSION_ORDERED = 2,  /* the job keeps its turn while it waits for a retry */
+    /* A rate limit has allowed one start, so a second delivery needs a new admission. Drivers only
+     * store this flag. */
+    JOBQ_ADMISSION_RATE_LIMITED = 4,
+    JOBQ_ADMISSION_STARTED = 8, /* set by JOBQ_OP_STARTED */
+    /* Marks a blocked job whose removal the coordinator must learn of, such as a paused job at the
+     * front of a group that runs in order. Drivers need no code for this flag, because they write a
+     * journal entry whenever they remove or replace a job that has any flag. */
     JOBQ_ADMISSION_WATCHED = 16
 };
 
-/* If a pause or limit applies to only some jobs of a group, they wait in a separate list, a lane. A
- * stored job's `group` field holds the name of its lane: the group that it was pushed with,
+/* A lane is a separate waiting list within a group. For example, if SendMail jobs are paused, those
+ * of the group "tenant-1" move to their own lane, so that its other jobs can run.
+ *
+ * A stored job's `group` field holds the name of its lane: the group that it was pushed with,
  * optionally followed by this byte and a suffix of printable ASCII. To a driver, each lane is a
  * group of its own, except that a manual retry removes the suffix, and that listing a group
  * includes all of its lanes. */
@@ -118,11 +126,12 @@ typedef struct jobq_record {
     bool goes_first;   /* list only: the job is blocked, and ahead of the rest of its group */
     /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
-    /* Whether the job may have attachments; it can stay true after all of them were deleted. Unlike
-     * its neighbours, this field is also set with keys_only, and by exchange. An exchange need only
-     * consider the attachments that existed when the job's previous delivery ended. */
+    /* Set by find, list (even with keys_only) and exchange. It may stay true after all attachments
+     * were deleted. exchange may overlook those added since the job's previous delivery ended. */
     bool has_attachments;
-    jobq_slice awaited; /* the attachment key for which the job waits */
+    /* The key of the attachment, such as a signal, for which the job waits. Set like
+     * unique_role. */
+    jobq_slice awaited;
     /* Used only by restore: */
     const jobq_kv *attachments;
     size_t attachment_count;
@@ -159,8 +168,8 @@ typedef struct jobq_push {
     uint8_t priority;
     uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
     /* The options `track` (keep the result) and `idempotent_for` (how long the id stays in use
-     * after the job ends, or 0). They are not in the header because they survive a replacement. A
-     * driver only stores and returns them. A failure-hook job has neither. */
+     * after the job ends, or 0). A driver only stores and returns them. They are separate from the
+     * header, which JOBQ_DUPLICATE_REPLACE overwrites. A failure-hook job has neither. */
     bool tracked;
     int64_t dedup_ms;
     /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
@@ -172,11 +181,13 @@ typedef struct jobq_push {
     /* The id was generated for this push, so the driver may skip the duplicate check. */
     bool fresh_id;
     bool idempotent; /* core only: an existing id is not an error */
-    /* tx_statement only. A search for duplicates would lock rows until the application commits. To
-     * avoid that, the core encodes the push as this message, which a database server appends to the
-     * queue's journal instead of storing the job. The coordinator applies it later. Such a push
-     * must lock nothing and report JOBQ_PUSH_STORED with its own id, whatever the capacity. On a
-     * server, every push with a unique key has this message. */
+    /* Only for a push in an application's transaction (tx_statement): the whole push, encoded as a
+     * journal message. Checking a unique key there would lock rows until the application commits,
+     * so on a database server every push with a unique key has this field.
+     *
+     * If it is present, a server's driver appends it to the queue's journal instead of storing the
+     * job, and the coordinator pushes the job later. The driver must lock nothing, and must report
+     * JOBQ_PUSH_STORED with the push's own id even if the queue is full. */
     jobq_slice deferred;
     jobq_slice group;     /* absent = none. A job in a group is blocked until it is admitted. */
     bool journaled;       /* report the job's end in the queue's journal (jobq_job_event) */
@@ -279,7 +290,9 @@ typedef struct {
     const struct jobq_push *failure_hook;
     uint8_t op, reason, priority;
     bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
-    bool awaits;         /* RETRY: the delay applies only while the job awaits an attachment */
+    /* RETRY: the job waits for an attachment, such as a signal, and delay_ms is its timeout. If the
+     * attachment has already arrived, the job is not delayed. */
+    bool awaits;
     /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or
      * JOBQ_EBUSY (see skip_locked). */
     int result;
@@ -291,8 +304,9 @@ enum {
     JOBQ_QUEUE_LIMITED = 2,      /* jobs without a group need an admission too */
     JOBQ_QUEUE_SELECTIVE = 4,    /* some pauses or limits apply only to certain jobs */
     JOBQ_QUEUE_HAS_ADMITTED = 8, /* admitted jobs are ready or reserved */
-    /* Not a flag: the bits from this position up hold a priority, or 0. All admitted jobs have at
-     * least that priority, and all that could still be admitted have less. */
+    /* Not a flag: the bits from this position up hold a priority, or 0. A value of 5 means that all
+     * admitted jobs have a priority of at least 5, and all that could still be admitted have less.
+     * A worker that wants only priority 5 and above then need not run a round. */
     JOBQ_QUEUE_PRIORITY_SHIFT = 4
 };
 
@@ -321,15 +335,15 @@ typedef struct {
     size_t want_bytes;        /* stop after this many body bytes, but reserve at least one job */
     jobq_batch *out;          /* receives the reserved jobs in execution order */
     bool want_skipped_locked; /* compute `skipped_locked` even if that costs another query */
-    /* If running_count > 0, replaces the worker's running list (the started jobs, which count as
-     * crashed if the lease expires) as durably as the settlements. The lease is not extended.
+    /* The running list names the reserved jobs that the worker starts, as opposed to those that it
+     * has only prefetched. If its lease expires, the listed jobs count as crashed.
      *
-     * The new list omits the jobs that this exchange settles, so do not store it before their
-     * settlements. If the worker died in between, their attempts would not be counted. */
+     * If running_count > 0, replace the stored list, as durably as the settlements and without
+     * extending the lease. Do not store it before the settlements: it omits the settled jobs, so if
+     * the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* NULL, or one zeroed element per queue for the driver to fill. With `want` 0, the queues are
-     * only reported. */
+    /* NULL, or one zeroed element per queue for the driver to fill, even if `want` is 0. */
     jobq_queue_status *status;
     /* Output: */
     /* The running list was stored. False if the worker has no record, or if any of its jobs were
@@ -386,8 +400,8 @@ enum {
     JOBQ_WAIT_CONTROL = 3 /* the control version may have changed */
 };
 
-/* Finds those of many queues that have work, at a cost that does not grow with the number of idle
- * ones. driver/watch.h has the functions that set the output. */
+/* Finds out which queues have work, for a worker that has many. The cost must not grow with the
+ * number of idle queues. driver/watch.h has the functions that set the output. */
 typedef struct {
     jobq_slice worker;
     const jobq_slice *queues; /* distinct, and sorted by jobq__slice_compare */
@@ -411,8 +425,8 @@ typedef struct {
      * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
      * is NULL if that is unknown. */
     jobq_slice job;
-    /* Unless NULL, the wait is for these queues, and has neither `queues` nor `job`. If it sets
-     * `is_due`, the output is as current as after a call of `watch`. */
+    /* An alternative to `queues` and `job`: wait for the queues of this jobq_watch. A driver that
+     * sets watch->is_due must also fill in the other outputs, as the operation `watch` would. */
     jobq_watch *watch;
 } jobq_wait;
 
@@ -464,19 +478,24 @@ typedef struct {
     int64_t capacity;
 } jobq_capacity_params;
 
-/* An entry of the activity log, in which workers record what they have done (core/activity.h). It
- * is identified by its kind, queue, time and label. The kind determines what its numbers mean. Its
- * weight is what it counts towards the limits on reading and keeping entries. Adding an entry that
- * exists adds the sums, keeps the greater peak and replaces the data. No slice is absent. */
+/* An entry of the activity log, the time series behind the dashboard (core/activity.h). For
+ * example, one entry has a queue's backlog in one minute. The kind determines what the numbers
+ * mean. No slice is absent.
+ *
+ * An entry is identified by its kind, queue, time and label. Adding an entry that exists adds the
+ * sums, keeps the greater peak and replaces the data. */
 enum { JOBQ_ACTIVITY_SUMS = 4 };
-/* The only kind that a driver knows: `queues` lists a queue for as long as it has such entries. */
+/* The only kind that a driver interprets: the operation `queues` lists a queue for as long as the
+ * queue has such entries. */
 enum { JOBQ_ACTIVITY_METRICS = 3 };
 typedef struct jobq_activity {
     struct jobq_activity *next;
     uint8_t kind;
     jobq_slice queue, label; /* the label has at most 255 bytes */
     int64_t at_ms;
-    int64_t weight; /* at least 1, and the same whenever the entry is added */
+    /* The entry's size for jobq_activity_range: usually 1, and more for an entry with much data. It
+     * is the same whenever the entry is added. */
+    int64_t weight;
     int64_t sums[JOBQ_ACTIVITY_SUMS], peak;
     jobq_slice data;
 } jobq_activity;
@@ -512,7 +531,8 @@ enum {
     JOBQ_BACKLOG_PARTS
 };
 
-/* Counts the next page of one part of a queue's waiting and reserved jobs. */
+/* Counts a queue's backlog (its waiting and reserved jobs) in pages, so that no call takes long.
+ * Each call counts the next page of one JOBQ_BACKLOG_* part. */
 typedef struct {
     jobq_slice queue;
     int part; /* JOBQ_BACKLOG_* */
@@ -548,7 +568,8 @@ typedef struct {
     bool only_plain;       /* leave out the jobs that are journaled or have attachments */
     const jobq_slice *ids; /* distinct */
     size_t count;          /* at most max_batch */
-    /* Unless NULL, one per id: a job with a higher fence has run since, and is not found. */
+    /* NULL, or each job's jobq_record.fence as the caller has read it. A job whose fence is now
+     * higher has run in the meantime, and gets JOBQ_ENOTFOUND. */
     const int64_t *fences;
     /* RETRY, RUN_NOW of one job: if the body is present, this is applied with the action. */
     jobq_payload_edit edit;
@@ -569,9 +590,10 @@ typedef struct {
     bool dry_run;              /* compute the results without changing anything */
     size_t count;              /* 1 to max_batch; each array has one element per job */
     const jobq_slice *ids;     /* distinct, and of jobs that are not journaled */
-    /* A job that has attachments and a higher fence has run since it was read, and is not found. */
+    /* As in jobq_update_params, but checked only for jobs that have attachments. */
     const int64_t *fences;
-    /* The available_at_ms of a job that is admitted or blocked is lowered to this time. */
+    /* The due time of an admitted or blocked job is lowered to this time. A job that was at the
+     * front of its group thus stays ahead in the target. */
     const int64_t *available_at_ms;
     /* Output: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  the source has no such job in that state
@@ -584,8 +606,8 @@ typedef struct {
 typedef struct {
     jobq_slice queue;
     size_t limit;
-    /* Do not delete jobs that have attachments. If the queue has one, the driver may leave any
-     * other job too. */
+    /* Do not delete jobs that have attachments, which the core must read first. If the queue has
+     * such a job, the driver may leave other jobs to the core too. */
     bool keeps_attached;
     /* Output: */
     size_t cleared;
@@ -645,39 +667,45 @@ typedef struct {
 } jobq_tx_params;
 
 /* The SQL with which a view creates flows and sends signals through the application's connection
- * (core/client/view.c). A statement's comment lists its parameters before the semicolon. It uses
- * each of them once and in that order. None may lock a row that another producer or a worker
- * needs. */
+ * (core/client/view.c). The keys and messages are the coordinator's; see the next section.
+ *
+ * The comments give each statement's parameters in parentheses. A statement uses each of them once
+ * and in that order, and must not lock a row that another producer or a worker needs. */
 typedef struct {
     int default_port;
     bool sends_hex; /* binary parameters are text of the form \x00ff */
-    /* Succeeds in any database. On a server it returns jobq_database's id and version, and a name
-     * for messages. For a file, the third value is the path. */
+    /* Identifies the connection's database, and must succeed even if that has no store. A server
+     * returns jobq_database's id and version, and a name for error messages. For a database file,
+     * the third value is its path. */
     const char *database_get;
-    /* Servers only: reads the same through the store's own connection. */
+    /* Servers only: identifies the database of the store's own connection, for comparison. */
     int (*identify)(void *store, jobq_database *database);
-    const char *capacity_get;   /* queue; returns its capacity, NULL or no row */
-    const char *size_get;       /* queue; returns the number of jobs that occupy capacity */
-    const char *key_get;        /* queue, key; returns the value in hexadecimal, or no row */
-    const char *key_get_latest; /* the same after key_swap, whatever the transaction's snapshot */
-    const char *keys_add;       /* an INSERT, to which a list of keys_add_row is appended */
-    const char *keys_add_row;   /* queue, key, value */
-    const char *key_swap;       /* queue, key, value, expected; a compare-and-swap */
-    /* queue, id or NULL, data; sets `mark` to the current time, and wakes a worker after the
-     * commit */
+    const char *capacity_get; /* (queue) returns its capacity, NULL or no row */
+    const char *size_get;     /* (queue) returns the number of jobs that occupy capacity */
+    const char *key_get;      /* (queue, key) returns the value in hexadecimal, or no row */
+    /* Like key_get, but used after key_swap. It ignores the transaction's snapshot. */
+    const char *key_get_latest;
+    const char *keys_add;     /* an INSERT, to which a list of keys_add_row is appended */
+    const char *keys_add_row; /* (queue, key, value) */
+    const char *key_swap;     /* (queue, key, value, expected) a compare-and-swap */
+    /* (queue, job id or NULL, data) appends a message to the journal, with the current time as its
+     * `mark`, and wakes a worker after the commit. */
     const char *message_add;
-    /* id, id; returns the queue of a job that is not done, or of a message with that id, and
-     * then 1 if the job is dead, otherwise 0 */
+    /* (id, the same id) finds a job that is not done, or a journal message with that id. Returns
+     * two columns: the queue, and 1 for a dead job or else 0. */
     const char *job_queue_get;
 
-    /* The application's transaction blocks all other writers, including the store's own connection.
-     * tx_statement must then work without a handle, and the remaining fields are required. */
+    /* True for SQLite, where the application's transaction blocks all other writers, including the
+     * store's own connection. tx_statement must then work without a store handle, and the fields
+     * below are required. */
     bool has_single_writer;
     /* SAVEPOINT, ROLLBACK TO and RELEASE. They also work outside a transaction. */
     const char *savepoint, *undo, *release;
-    const char *lock;                       /* waits for the write lock */
-    const char *empty_begin, *empty_commit; /* the first fails if a transaction is open */
-    const char *queue_add;                  /* queue; creates it unless it exists */
+    const char *lock; /* waits for the write lock */
+    /* Begin and commit an empty transaction. This tests for an open one, in which the begin
+     * fails. */
+    const char *empty_begin, *empty_commit;
+    const char *queue_add; /* (queue) creates it unless it exists */
     const char *has_schema, *version_get;
     int version;
     const char *schema; /* the statements that create the schema */
@@ -762,7 +790,8 @@ typedef struct {
     size_t max_arrivals; /* arrivals, ordered by group */
     /* Only arrivals of groups that sort after this one are returned. Absent = all groups. */
     jobq_slice arrivals_after;
-    /* The journal, and each range, ends with the item that reaches this many bytes. */
+    /* A size limit for the journal and for each range. The item that reaches it is still
+     * returned. */
     size_t max_bytes;
     jobq_batch *out;
     /* Output: */
@@ -809,10 +838,13 @@ typedef struct {
     jobq_batch *out;
 } jobq_peek;
 
-/* Makes a peeked job a blocked job of `lane`, at exactly the given position, and writes an arrival.
- * A job that was ready loses its admission, which is reported for its old lane with new flags of 0.
- * Nothing else about the job changes. The move is skipped if the job is locked, or no longer has
- * the queue, state, lane and available_at_ms with which it was peeked. */
+/* Moves a job that `peek` has returned to `lane`, where it is blocked at exactly the given
+ * position, and writes an arrival. If the job was ready, it loses its admission: the driver also
+ * writes a JOBQ_JOURNAL_CHANGE for the old lane, with new_admission 0. Nothing else about the job
+ * changes.
+ *
+ * The move is skipped if the job is locked, or no longer has the queue, state, lane and
+ * available_at_ms with which it was peeked. */
 typedef struct {
     const jobq_peeked_job *job;
     jobq_slice lane; /* may be the job's current lane */
@@ -853,18 +885,20 @@ typedef struct {
     uint8_t flags;         /* JOBQ_QUEUE_* */
     const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
     size_t write_count;
-    /* Optional, with a claim: one of the keys in `writes`, and the value that was read (empty if
-     * there was none). The claim does not exclude an application's transaction, so a driver with a
-     * tx_dialect locks the key, and reports JOBQ_COMMIT_CLAIM_LOST if it has changed. */
+    /* An optional compare-and-swap condition for a commit with a claim: one of the keys in
+     * `writes`, and the value that was read (empty if there was none). It is needed because a view
+     * writes keys without taking the claim. A driver that supports views locks the key, and reports
+     * JOBQ_COMMIT_CLAIM_LOST if the value has changed. */
     jobq_kv expected;
     /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
     const jobq_journal_entry *entries, *arrivals;
     size_t entry_count, arrival_count;
     const jobq_slice *messages; /* appended to the journal in this order */
     size_t message_count;
-    /* Jobs for this queue, without a guard. Unless the driver has `deferred_queues`, they have
-     * fresh ids and JOBQ_DUPLICATE_KEEP. Each gets its own result. A rejected job does not fail the
-     * commit, except as `must_fit` says. */
+    /* Jobs to push to this queue, without a guard. Each gets its own result. A rejected job does
+     * not fail the commit, except as `must_fit` says. They all have fresh_id and
+     * JOBQ_DUPLICATE_KEEP, unless the driver implements `deferred_queues` (see
+     * jobq_push.deferred). */
     jobq_push *pushes;
     size_t push_count;
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
@@ -874,7 +908,8 @@ typedef struct {
     /* The commit advances work that is already stored, so a store that is out of memory should
      * accept it. A claim implies this, unless `must_fit` is set. */
     bool helps_to_drain;
-    /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. The admissions see the result. */
+    /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. Apply these before
+     * `admissions`. */
     const jobq_move *moves;
     size_t move_count;
     const jobq_admission *admissions; /* the groups are distinct */
@@ -918,12 +953,14 @@ typedef struct {
 
 /* ---- restoring ------------------------------------------------------------------------------- */
 
-/* Adds jobs and journal entries to a queue exactly as another store has returned them. No worker
- * uses the store. The driver checks neither ids, keys nor the capacity, and adds no entries.
+/* Adds jobs and journal entries to a queue exactly as another store has returned them. The driver
+ * checks neither ids, keys nor the capacity, and adds no entries of its own. The caller guarantees:
+ * - No worker uses the store, and no job is reserved.
+ * - A ready job that has a group is admitted.
+ * - A successor comes in a later call than the owner of its unique key.
  *
- * No job is reserved, a ready job with a group is admitted, and a delayed job may be due. The owner
- * of a successor's key was restored by an earlier call. Jobs that otherwise sort equally keep the
- * order in which they are restored, and so do entries. A failed call may have stored a part. */
+ * A delayed job may already be due. Jobs that otherwise sort equally keep the order in which they
+ * are restored, and so do entries. A failed call may have stored a part. */
 typedef struct {
     jobq_slice queue;
     const jobq_record *jobs;
@@ -1046,8 +1083,9 @@ typedef struct jobq_driver {
      * undo_writes ends the labelling, and reverts the pushes, flows and signals with that label. */
     int (*label_writes)(void *store, int64_t label);
     int (*undo_writes)(void *store, int64_t label);
-    /* Required with tx_statement: lists the queues whose journal has a message with an id. Sets
-     * only `queue`. */
+    /* Required with tx_statement: lists the queues with pushes or signals that applications'
+     * transactions have left for the coordinator, that is, with a journal message that has an id.
+     * Sets only `queue`. */
     int (*deferred_queues)(void *store, jobq_batch *out);
     /* Required if `counts` takes longer the more jobs there are. */
     int (*count_backlog)(void *store, jobq_backlog_page *page);

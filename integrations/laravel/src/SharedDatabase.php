@@ -22,19 +22,26 @@ use PHPUnit\Framework\TestCase;
  * uses one of three methods, depending on where the store (jobqueue's tables) is:
  *
  * - In that database: connection() finds the application's connection, through which Queue inserts the job.
- * - In a separate SQLite file, or in memory in its place: deferUntilCommit() pushes after the commit.
+ * - In a separate SQLite file, or in a test's in-memory substitute for the database (see isResetByTests()):
+ *   deferUntilCommit() pushes after the commit.
  * - At the DSN "memory:" in a test: undoOnRollback() pushes at once under a number, its label, by which a rollback
  *   removes the job again.
+ *
+ * Native is the PHP extension's own connection to the store, and Store reads the store's configuration.
  *
  * @internal
  */
 final class SharedDatabase
 {
+    private const NO_LABEL = 0;
+
     /** @var \WeakMap<\Closure, int> the callbacks of deferUntilCommit(), each with its position in dispatch order */
     private \WeakMap $deferred;
 
-    /** Numbers the writes, to give each deferred one its position and each undoable one its label. */
-    private int $writeCounter = 0;
+    private int $nextDeferredPosition = 0;
+
+    /** The label of the latest write of undoOnRollback(). */
+    private int $lastLabel = self::NO_LABEL;
 
     /**
      * The writes that a rollback has to undo. Each is listed under every transaction level that was open at the time.
@@ -59,7 +66,7 @@ final class SharedDatabase
     /**
      * Returns the connection through which a push goes, or null if it needs the extension's own connection.
      *
-     * @param string|null $database the connection that the store was taken from, or null if the store has a DSN
+     * @param string|null $database the name of the store's Laravel connection, or null if the store has its own DSN
      */
     public function connection(Native $native, ?string $database): ?Connection
     {
@@ -103,7 +110,7 @@ final class SharedDatabase
             }
         };
         $open->last()->addCallback($once);
-        $this->deferred[$once] = $this->writeCounter++;
+        $this->deferred[$once] = $this->nextDeferredPosition++;
 
         return true;
     }
@@ -111,7 +118,7 @@ final class SharedDatabase
     /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
     {
-        $label = ++$this->writeCounter;
+        $label = ++$this->lastLabel;
         QueueInternals::labelWrites($store, $label);
         for ($level = $this->app['db']->connection($database)->transactionLevel(); $level > 0; $level--) {
             $this->undoable[$database][$level][$label] = $store;
@@ -119,7 +126,7 @@ final class SharedDatabase
         try {
             return $write();
         } finally {
-            QueueInternals::labelWrites($store, 0);
+            QueueInternals::labelWrites($store, self::NO_LABEL);
         }
     }
 
@@ -129,7 +136,7 @@ final class SharedDatabase
         unset($this->undoable[$event->connectionName][$event->connection->transactionLevel()]);
     }
 
-    /** Undoes the writes of the transaction that was rolled back, which was one level above the current one. */
+    /** Undoes the writes of the transaction that was rolled back, which Laravel's level no longer includes. */
     private function undoWrites(TransactionRolledBack $event): void
     {
         $writes = $this->undoable[$event->connectionName][$event->connection->transactionLevel() + 1] ?? [];
@@ -144,34 +151,39 @@ final class SharedDatabase
     }
 
     /**
-     * Whether the store is in a database that tests roll back or empty. A test's worker would not see the jobs in the
-     * test's transaction, and truncating would damage the store or miss its schema.
+     * Whether a test may roll back or empty the store's database, so that Queue must use a store in memory instead.
+     * Under RefreshDatabase, a worker would not see the jobs in the test's uncommitted transaction. DatabaseTruncation
+     * would either damage the store's tables or, if they are in another schema, leave their jobs behind.
      */
     public function isResetByTests(Native $native, ?string $database): bool
     {
         $inTestTransaction =
             $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
 
-        return $database === null
-            ? $inTestTransaction && $this->connection($native, null)
-            : $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
+        // A store with its own DSN is affected only if that DSN leads to a database that the test is using.
+        if ($database === null) {
+            return $inTestTransaction && $this->connection($native, null) !== null;
+        }
+
+        return $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
     }
 
     /**
-     * Returns the connections that a push must not bypass if they lead to the store: those in a transaction, and then
-     * the open SQLite connections, whose cursors another writer would invalidate.
+     * Returns the connections that a push must use if they lead to the store. Those in a transaction come first. Open
+     * SQLite connections follow: one may be looping over cursor(), which another connection's write would invalidate.
      *
      * @return array<Connection>
      */
     private function busyConnections(): array
     {
         $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
+        $inTransaction = array_filter($all, self::isInTransaction(...));
+        $openSqlite = array_filter(
+            $all,
+            static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO,
+        );
 
-        return array_filter($all, self::isInTransaction(...)) +
-            array_filter(
-                $all,
-                static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO,
-            );
+        return $inTransaction + $openSqlite;
     }
 
     private function containsStore(#[\SensitiveParameter] array $config, Native $native): bool
@@ -182,8 +194,8 @@ final class SharedDatabase
     }
 
     /**
-     * Makes the deferred writes run in order, and before the application's callbacks. Laravel starts with the callbacks
-     * of nested transactions, and skips the rest if one throws.
+     * Makes the deferred writes run in dispatch order, and before the application's afterCommit() callbacks. Otherwise
+     * the jobs of nested transactions would be pushed first, and a callback that throws would lose the jobs after it.
      */
     private function putWritesFirst(TransactionCommitting $event): void
     {
@@ -202,18 +214,17 @@ final class SharedDatabase
         }
     }
 
-    /**
-     * Whether other jobqueue processes are likely to write to this SQLite database. Under jobqueue:work, parallel jobs
-     * write to the database of the batches and to the one that the store belongs to. Elsewhere, it is only the case if
-     * a DSN has put the store into the application's own file.
-     */
+    /** Whether other jobqueue processes are likely to write to this SQLite database. */
     private function hasOtherWriters(SQLiteConnection $connection): bool
     {
         $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
+        // Under jobqueue:work, jobs run in parallel, and each may update Laravel's table of batches.
         if ($inPool && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
             return true;
         }
 
+        // Those jobs also write to the application database that their queue belongs to. Outside jobqueue:work, workers
+        // are a concern only if a DSN has put the store into this very file, instead of a separate one.
         return collect($this->store->queueConnectionsOf($connection))->contains(
             fn($config) => $inPool || !empty($config['dsn']),
         );

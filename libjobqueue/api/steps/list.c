@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists a job's steps for inspection from outside its handler. A step is a named part of a handler
- * whose outcome is stored, so that a later run of the job does not repeat it. The list also has the
- * undos (functions that compensate steps) that have started, and the signals (named values sent to
- * the job) that no step has consumed. All are decoded from the job's "attachments", the key-value
- * pairs that are stored with it.
+ * Lists a job's steps for inspection from outside its handler. The list has three kinds of entries:
+ *
+ * - Steps: named parts of the handler whose outcome is stored, so that a retry skips them.
+ * - Undos that have started. An undo is a function that compensates a step, such as a refund.
+ * - Signals that no step has consumed yet. A signal is a named value that was sent to the job.
+ *
+ * Each is decoded from one of the job's attachments, the key-value pairs that are stored with it.
+ * The key holds the entry's kind, its name, and an `occurrence` that numbers the uses of that name.
  */
 #include "api/steps/list.h"
 
@@ -24,12 +27,12 @@ static int compare_steps(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Returns a sort key for entries that began in the same millisecond. It puts the steps first, then
- * the undos, then the signals:
+/* Returns the `position` by which compare_steps orders the entries of one millisecond. It puts the
+ * steps first, then the undos, then the signals:
  *
- * - A step has its position in the job.
- * - An undo has `middle` minus that position, because undos run in reverse order.
- * - A signal has `middle` plus its number.
+ * - A step has record->position, its place among the steps of the job.
+ * - An undo has `middle` minus its step's place, because undos run in reverse order.
+ * - A signal has `middle` plus its occurrence.
  *
  * The masks only keep damaged numbers from overflowing. */
 static int64_t tie_breaker_of(const jobq__step_record *record, int64_t occurrence)
@@ -40,6 +43,19 @@ static int64_t tie_breaker_of(const jobq__step_record *record, int64_t occurrenc
         return middle + (occurrence & INT32_MAX);
     return record->kind == JOBQ_STEP_KIND_UNDO ? middle - (record->position & middle)
                                                : record->position;
+}
+
+static void copy_record_to_info(const jobq__step_record *record, jobq_step_info *info)
+{
+    info->kind = record->kind;
+    info->step = jobq__step_of_record(record);
+    info->started_at_ms = record->started_at_ms;
+    info->ended_at_ms = record->ended_at_ms;
+    info->due_at_ms = record->due_at_ms;
+    info->flow_id = record->flow_id;
+    /* A waiting step that lists no signals waits for the signal with its own name. */
+    if (record->kind == JOBQ_STEP_KIND_WAIT)
+        info->signals = record->signals ? record->signals : info->name;
 }
 
 /* Decodes an attachment into *out. Returns false if it is not a step, a started undo or an unused
@@ -69,37 +85,64 @@ static bool decode_entry(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
         record.state = JOBQ_STEP_DONE;
         record.ended_at_ms = record.due_at_ms;
     }
-    info->kind = record.kind;
-    info->step = jobq__step_of_record(&record);
-    info->started_at_ms = record.started_at_ms;
-    info->ended_at_ms = record.ended_at_ms;
-    info->due_at_ms = record.due_at_ms;
-    info->flow_id = record.flow_id;
-    if (record.kind == JOBQ_STEP_KIND_WAIT)
-        info->signals = record.signals ? record.signals : info->name;
+    copy_record_to_info(&record, info);
     out->position = tie_breaker_of(&record, info->occurrence);
     return true;
 }
 
-/* Sets info->has_pending_undo and the idempotency key. That key includes a stored "generation", so
- * that a step which was undone gets a new one when it runs again. */
-void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
+/* Returns the value of the step's attachment of that kind, or a NULL slice. list->undos.items has
+ * all of the job's attachments, and not just the undos. */
+static jobq_slice find_attachment(const jobq__step_list *list, char key_kind,
+                                  const jobq_step_info *info)
+{
+    return jobq__step_attachment_find(list->undos.items, list->undos.item_count, key_kind,
+                                      info->name, info->occurrence);
+}
+
+/* Whether the step has an undo that may still have to run. */
+static bool has_pending_undo(const jobq__step_list *list, const jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
-    const jobq__undos *undos = &list->undos;
-    const jobq_slice undo = jobq__step_attachment_find(
-        undos->items, undos->item_count, JOBQ__KEY_UNDO, info->name, info->occurrence);
-    const jobq_slice generation = jobq__step_attachment_find(
-        undos->items, undos->item_count, JOBQ__KEY_GENERATION, info->name, info->occurrence);
+    const jobq_slice undo = find_attachment(list, JOBQ__KEY_UNDO, info);
     jobq__step_record record;
 
+    if (job->state == JOBQ_DONE || !undo.p)
+        return false;
+    return jobq__step_record_decode(undo, &record) && jobq__undo_is_pending(&list->undos, &record);
+}
+
+/* Sets the key that the step can pass to a service such as a payment API. If a charge was refunded
+ * by its undo and then runs again, it needs a new key. The stored `generation` provides that. */
+static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *info)
+{
+    const jobq_record *job = list->batch.first;
+    const jobq_slice generation = find_attachment(list, JOBQ__KEY_GENERATION, info);
+
+    jobq__step_idempotency_key(job->id.p, job->enqueued_at_ms, info->name, info->occurrence,
+                               generation, info->key);
+}
+
+/* Sets the fields that depend on other attachments than the step's own. A FUNCTION step runs code
+ * in the handler, and a CALL step runs a child job. */
+void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
+{
     if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_CALL)
-        info->has_pending_undo = job->state != JOBQ_DONE && undo.p &&
-                                 jobq__step_record_decode(undo, &record) &&
-                                 jobq__undo_is_pending(undos, &record);
+        info->has_pending_undo = has_pending_undo(list, info);
     if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_UNDO)
-        jobq__step_idempotency_key(job->id.p, job->enqueued_at_ms, info->name, info->occurrence,
-                                   generation, info->key);
+        set_idempotency_key(list, info);
+}
+
+static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batch *job_out,
+                                    jobq_attachments *attachments_out)
+{
+    const jobq_slice all_queues = jobq__slice(NULL, 0);
+    /* A signal or push in an application's own transaction may be stored only as a request for a
+     * worker. Carry out such requests first, so that a signal is listed right after its commit. */
+    int rc = jobq__deferred_apply(queue->store, all_queues);
+
+    if (rc >= 0)
+        rc = jobq__signal_read_job(queue->store, id, job_out, attachments_out);
+    return jobq__count_if_failed(queue, rc); /* updates the error counters, and returns rc */
 }
 
 int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list)
@@ -112,11 +155,7 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
     if (!queue || !id)
         return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
 
-    /* Pushes and signals that applications have committed in their own transactions may not have
-     * taken effect yet. Apply those of all queues, so that the list includes them. */
-    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
-    rc = jobq__count_if_failed(
-        queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &list->batch, &stored));
+    rc = read_job_and_attachments(queue, id, &list->batch, &stored);
     if (rc < 0 || stored.item_count == 0)
         return rc;
 

@@ -106,8 +106,8 @@ typedef struct {
 typedef struct {
     const jobq_kv_commit *commit;
     group_progress *groups; /* one for each admission */
-    /* The candidates: the first blocked jobs of each group, in order, by primary key. */
-    int64_t seqs[JOBQ_KV_MAX_ITEMS];
+    /* The candidates: the first blocked jobs of each group, in the order in which they run. */
+    int64_t seqs[JOBQ_KV_MAX_ITEMS];         /* their primary keys */
     size_t group_indexes[JOBQ_KV_MAX_ITEMS]; /* into `groups` and the commit's admissions */
     size_t count;
     bool any_contended;
@@ -136,13 +136,14 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
     int rc;
 
     for (size_t i = 0; i < query.repeat; i++) {
-        const size_t group_index = first + (i < count ? i : 0);
+        const bool is_padding = i >= count;
+        const size_t group_index = is_padding ? first : first + i;
         const int64_t limit = commit->admissions[group_index].count;
 
         memcpy(args + i * ROW_SIZE,
                ARGS(bytes_arg(commit->queue), int_arg((int64_t)group_index),
                     bytes_arg(commit->admissions[group_index].group),
-                    int_arg(i < count ? limit : 0)),
+                    int_arg(is_padding ? 0 : limit)),
                ROW_SIZE * sizeof(*args));
     }
     rc = jobq__mysql_select_call(store, &query, &rows);
@@ -157,7 +158,7 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
  * the later candidates of its group, so that no job is overtaken. */
 static int lock_candidates(mysql_store *store, admission_call *call)
 {
-    int64_t locked[JOBQ_KV_MAX_ITEMS];
+    int64_t locked[JOBQ_KV_MAX_ITEMS]; /* sorted by the query */
     const size_t total = call->count;
     const int locked_count = jobq__mysql_select_ints(
         store, SQL_BLOCKED_LOCK,
@@ -199,34 +200,46 @@ static int choose_jobs(mysql_store *store, admission_call *call)
     return rc == 0 && call->count > 0 ? lock_candidates(store, call) : rc;
 }
 
-/* Makes the candidates ready, and counts them for their groups. Each job gets its admission's
- * flags, which say how it counts against the limits. Jobs with the same flags share one UPDATE. */
-static int admit_candidates(mysql_store *store, admission_call *call)
+/* Returns the JOBQ_ADMISSION_* flags for candidate i, which say how it counts against limits. */
+static uint8_t candidate_flags(const admission_call *call, size_t i)
+{
+    return call->commit->admissions[call->group_indexes[i]].flags;
+}
+
+static int admit_candidates_with_flags(mysql_store *store, const admission_call *call,
+                                       uint8_t flags)
+{
+    int64_t seqs[JOBQ_KV_MAX_ITEMS];
+    size_t count = 0;
+
+    for (size_t i = 0; i < call->count; i++)
+        if (candidate_flags(call, i) == flags)
+            seqs[count++] = call->seqs[i];
+    return jobq__mysql_run(store, SQL_BLOCKED_ADMIT,
+                           ARGS(int_list_arg(seqs, count), int_arg(flags)));
+}
+
+/* Makes the candidates ready, with one UPDATE for each distinct value of their flags. */
+static int admit_candidates(mysql_store *store, const admission_call *call)
 {
     bool flags_seen[UINT8_MAX + 1] = {false};
-    int64_t seqs[JOBQ_KV_MAX_ITEMS];
     int rc = 0;
 
-    for (size_t first = 0; first < call->count && rc == 0; first++) {
-        const uint8_t flags = call->commit->admissions[call->group_indexes[first]].flags;
-        size_t count = 0;
+    for (size_t i = 0; i < call->count && rc == 0; i++) {
+        const uint8_t flags = candidate_flags(call, i);
 
-        call->groups[call->group_indexes[first]].admitted++;
-        if (flags_seen[flags])
-            continue;
+        if (!flags_seen[flags])
+            rc = admit_candidates_with_flags(store, call, flags);
         flags_seen[flags] = true;
-        for (size_t i = first; i < call->count; i++)
-            if (call->commit->admissions[call->group_indexes[i]].flags == flags)
-                seqs[count++] = call->seqs[i];
-        rc = jobq__mysql_run(store, SQL_BLOCKED_ADMIT,
-                             ARGS(int_list_arg(seqs, count), int_arg(flags)));
     }
     return rc;
 }
 
-/* Reports that fewer jobs were admitted than requested, from which the coordinator concludes that
- * the group is empty. If a lock was the cause, the group's jobs are therefore reported as newly
- * blocked (an arrival), so that a later round tries again. */
+/* Writes a SHORTFALL entry to the journal. If the coordinator asked for 5 jobs and only 3 were
+ * admitted, it then frees the 2 unused slots of the limit, and considers the group empty.
+ *
+ * The group is not empty if its fourth job was merely locked. An ARRIVAL entry then announces the
+ * remaining jobs as if they were new, so that a later round tries again. */
 static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_admission *admission,
                             const group_progress *group)
 {
@@ -248,6 +261,19 @@ static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_adm
     return rc < 0 ? rc : 0;
 }
 
+static int report_shortfalls(mysql_store *store, admission_call *call)
+{
+    const jobq_kv_commit *commit = call->commit;
+    int rc = 0;
+
+    for (size_t i = 0; i < call->count; i++)
+        call->groups[call->group_indexes[i]].admitted++;
+    for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
+        if (call->groups[i].admitted < commit->admissions[i].count)
+            rc = report_shortfall(store, commit->queue, &commit->admissions[i], &call->groups[i]);
+    return rc;
+}
+
 /* Carries out the commit's admissions. Waiting for a job that another client has locked would stop
  * the whole queue. Instead, this tries again after 1, 2, 4, 8 and 16 ms, which outlasts the
  * driver's own transactions, and then leaves that group for a later round. */
@@ -267,10 +293,7 @@ static int admit(mysql_store *store, const jobq_kv_commit *commit)
         rc = choose_jobs(store, &call);
     }
     rc = rc < 0 ? rc : admit_candidates(store, &call);
-    for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
-        if (call.groups[i].admitted < commit->admissions[i].count)
-            rc = report_shortfall(store, commit->queue, &commit->admissions[i], &call.groups[i]);
-    return rc;
+    return rc ? rc : report_shortfalls(store, &call);
 }
 
 /* ---- the commit ------------------------------------------------------------------------------ */
@@ -280,6 +303,12 @@ typedef struct {
     mysql_push_batch pushes;
 } commit_call;
 
+/* A rejected commit is not an error: it is rolled back, and commit->result gives the reason. */
+static bool is_rejected(const jobq_kv_commit *commit)
+{
+    return commit->result != 0;
+}
+
 static bool has_changes(const jobq_kv_commit *commit)
 {
     return commit->write_count || commit->entry_count || commit->arrival_count ||
@@ -287,16 +316,20 @@ static bool has_changes(const jobq_kv_commit *commit)
            commit->admission_count;
 }
 
-/* Releases the claim, or sets commit->result if it was lost. If there is more to do, this first
- * starts a transaction, with a short idle timeout so that a frozen process cannot stop the
- * queue. */
+/* Releases the claim, or sets commit->result if another process has taken it over. A commit without
+ * changes needs only this statement, and so no transaction.
+ *
+ * jobq__mysql_begin_short makes the server end the transaction after a short idle time. Otherwise a
+ * frozen process would keep its row locks, and stop the queue. */
 static int begin_and_release_claim(mysql_store *store, jobq_kv_commit *commit)
 {
     int rc = has_changes(commit) ? jobq__mysql_begin_short(store) : 0;
 
     if (rc < 0)
         return rc;
-    store->in_doubt = !store->in_transaction; /* a lost reply may hide an autocommit */
+    /* Outside a transaction, the statement commits by itself. in_doubt tells the error handling
+     * that the write may have happened even if the connection breaks. */
+    store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, SQL_CLAIM_RELEASE,
                          ARGS(bytes_arg(commit->queue), int_arg(commit->claim),
                               int_arg(commit->wake_at_ms), int_arg(commit->flags)));
@@ -306,9 +339,11 @@ static int begin_and_release_claim(mysql_store *store, jobq_kv_commit *commit)
     return rc;
 }
 
-/* Starts the transaction of a commit that has no claim. If it only changes keys, it is deleting
- * stored messages after their delivery to another queue. Later rounds would try to delete the same
- * keys, so the short idle timeout keeps a frozen process from holding their locks. */
+/* Starts the transaction of a commit that has no claim.
+ *
+ * One such commit needs the short idle timeout too. A round stores its messages for other queues as
+ * keys, and a commit that only changes keys deletes them after their delivery. If the process froze
+ * during that commit, later rounds would wait for the locks on those keys. */
 static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
 {
     const bool only_changes_keys = commit->push_count == 0 && commit->message_count == 0;
@@ -333,6 +368,7 @@ static int check_expected_key(mysql_store *store, jobq_kv_commit *commit)
     return rc < 0 ? rc : 0;
 }
 
+/* With must_fit, one job that exceeds the queue's capacity rejects the whole commit. */
 static int push_jobs(mysql_store *store, commit_call *call)
 {
     jobq_kv_commit *commit = call->commit;
@@ -341,6 +377,22 @@ static int push_jobs(mysql_store *store, commit_call *call)
     for (size_t i = 0; i < commit->push_count && commit->must_fit && rc == 0; i++)
         if (commit->pushes[i].result == JOBQ_EFULL)
             commit->result = JOBQ_EFULL;
+    return rc;
+}
+
+/* Runs the two steps that can meet a row which an application's open transaction has locked. While
+ * store->no_wait is set, statements fail instead of waiting for such a lock. */
+static int check_key_and_push(mysql_store *store, commit_call *call)
+{
+    jobq_kv_commit *commit = call->commit;
+    int rc = 0;
+
+    store->no_wait = commit->no_wait;
+    if (commit->expected.key.p)
+        rc = check_expected_key(store, commit);
+    if (rc == 0 && !is_rejected(commit))
+        rc = push_jobs(store, call);
+    store->no_wait = false;
     return rc;
 }
 
@@ -355,10 +407,11 @@ static int read_status(mysql_store *store, jobq_kv_commit *commit)
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
     commit->now_ms = row->integer(row, NOW);
-    if (!commit->claim || commit->result != 0)
+    if (!commit->claim || is_rejected(commit))
         return 0;
     commit->status = (jobq_queue_status){
         .reported = true, .flags = commit->flags, .due_at_ms = commit->wake_at_ms};
+    /* Unprocessed journal entries, including those of this commit, need another round at once. */
     if (row->integer(row, HAS_JOURNAL) || jobq__mysql_journal_is_pending(store, commit->queue))
         mark_due(&commit->status, commit->now_ms);
     return 0;
@@ -375,7 +428,7 @@ static int apply_changes(mysql_store *store, const jobq_kv_commit *commit)
     return rc == 0 && commit->admission_count ? admit(store, commit) : rc;
 }
 
-/* A rejected commit is not an error: it is rolled back, and commit->result gives the reason. */
+/* Makes one attempt. jobq__mysql_run_operation sends the COMMIT, or retries after a deadlock. */
 static int run_commit(mysql_store *store, void *context)
 {
     commit_call *call = context;
@@ -383,17 +436,15 @@ static int run_commit(mysql_store *store, void *context)
     int rc;
 
     commit->result = 0;
-    rc =
-        commit->claim ? begin_and_release_claim(store, commit) : begin_without_claim(store, commit);
-    store->no_wait = commit->no_wait;
-    if (rc == 0 && commit->result == 0 && commit->expected.key.p)
-        rc = check_expected_key(store, commit);
-    if (rc == 0 && commit->result == 0)
-        rc = push_jobs(store, call);
-    store->no_wait = false;
-    if (rc == 0 && commit->result == 0)
+    if (commit->claim)
+        rc = begin_and_release_claim(store, commit);
+    else
+        rc = begin_without_claim(store, commit);
+    if (rc == 0 && !is_rejected(commit))
+        rc = check_key_and_push(store, call);
+    if (rc == 0 && !is_rejected(commit))
         rc = apply_changes(store, commit);
-    if (commit->result != 0)
+    if (is_rejected(commit))
         jobq__mysql_roll_back(store);
     return rc ? rc : read_status(store, commit);
 }

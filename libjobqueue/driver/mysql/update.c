@@ -2,32 +2,45 @@
  *
  * An operator's actions on jobs that are given by id (jobq_update_params): retry a dead job, delete
  * a job, or run a delayed job now. One query locks the jobs and says for each whether the action is
- * possible. Retries are then applied one by one, and the other actions to all jobs at once. The
- * changes are reported in the journal (journal.c), from which limits and flows learn of them.
+ * possible. Retries are then applied one by one, and the other actions to all jobs at once.
+ *
+ * Each change is also written to the journal, the queue's event log (journal.c). That is how a
+ * batch learns that its job was deleted, or a concurrency limit that another job wants to run.
  */
+#include "driver/lane.h"
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-/* The columns of SQL_JOBS_TO_UPDATE_GET. INDEX is the job's position in params->ids, and SEQ its
- * primary key. KEY is its unique key if another job waits for that, and otherwise NULL. */
-enum { INDEX, RESULT, SEQ, STATE, KEEP_UNTIL, HAS_ATTACHMENTS, FENCE, KEY, JOURNAL_COLUMNS };
+/* The columns of SQL_JOBS_TO_UPDATE_GET. */
+enum {
+    ID_INDEX,        /* the job's position in params->ids */
+    RESULT,          /* 0, or an error code that says why the action is not possible */
+    SEQ,             /* the primary key */
+    STATE,           /* SQL_STATE_* */
+    KEEP_UNTIL,      /* the time of its scheduled deletion in jobqueue_expiry, if any */
+    HAS_ATTACHMENTS, /* whether it has saved progress */
+    FENCE,           /* how often it has been delivered to a worker */
+    KEY_TO_PASS,     /* its unique key if another job waits to take that over, or NULL */
+    JOURNAL_COLUMNS  /* the first of the columns for jobq__mysql_read_journal_job */
+};
 
-/* The jobs that one statement deletes or wakes. */
+/* The jobs that one statement deletes or makes due. */
 typedef struct {
     int64_t seqs[MYSQL_MAX_BATCH];
-    jobq_slice queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
+    jobq_slice queues[MYSQL_MAX_BATCH], keys_to_pass[MYSQL_MAX_BATCH];
     size_t count;
     bool has_expiries; /* some job has a scheduled deletion in jobqueue_expiry */
 } job_set;
 
-/* Returns the group with which a job was pushed, without the suffix that limits may have added. */
-static jobq_slice original_group(jobq_slice stored)
+/* Limits count jobs by group, such as a customer, and may add a suffix to the stored name. A retry
+ * removes that suffix, so the job becomes available in the group with which it was pushed. */
+static void journal_retry(mysql_store *store, mysql_journal_job *job)
 {
-    const char *separator = stored.p ? memchr(stored.p, JOBQ_LANE_SEPARATOR, stored.n) : NULL;
-
-    return separator ? jobq__slice(stored.p, (size_t)(separator - (const char *)stored.p)) : stored;
+    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
+    job->group = jobq__lane_group(job->group);
+    jobq__mysql_journal_available(store, job);
 }
 
 /* Retries the dead job in `row`. Each job needs its own UPDATE, which fails if its unique key is
@@ -47,9 +60,7 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     }
     if (rc < 0)
         return rc;
-    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
-    job.group = original_group(job.group);
-    jobq__mysql_journal_available(store, &job);
+    journal_retry(store, &job);
     if (keep_until)
         rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(int_arg(seq), int_arg(keep_until)));
     if (rc == 0 && fresh && row->integer(row, HAS_ATTACHMENTS))
@@ -57,28 +68,36 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     return rc;
 }
 
-/* Adds the job in `row` to the set, and reports the coming change in the journal. */
-static int add_to_set(mysql_store *store, const jobq__sql_rows *row, int action, job_set *set)
+static void journal_deletion(mysql_store *store, mysql_journal_job *job, int64_t state)
 {
-    const int64_t state = row->integer(row, STATE);
     const uint8_t event =
         state == SQL_STATE_DEAD ? JOBQ_JOB_EVENT_DEAD_DELETED : JOBQ_JOB_EVENT_CLEARED;
+
+    if (state != SQL_STATE_DONE) /* a done job no longer matters to a batch or limit */
+        jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = event});
+}
+
+/* Prepares the job in `row` for run_now_or_delete. */
+static int journal_and_add_to_set(mysql_store *store, const jobq__sql_rows *row, int action,
+                                  job_set *set)
+{
     mysql_journal_job job;
 
     if (jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job) < 0 ||
-        !row->copy(row, KEY, &store->scratch, &set->keys[set->count]))
+        !row->copy(row, KEY_TO_PASS, &store->scratch, &set->keys_to_pass[set->count]))
         return jobq__error_nomem();
     if (action == JOBQ_UPDATE_RUN_NOW)
         jobq__mysql_journal_available(store, &job);
-    else if (state != SQL_STATE_DONE)
-        jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = event});
+    else
+        journal_deletion(store, &job, row->integer(row, STATE));
+
     set->has_expiries |= row->integer(row, KEEP_UNTIL) != 0;
     set->queues[set->count] = job.queue;
     set->seqs[set->count++] = row->integer(row, SEQ);
     return 0;
 }
 
-static int wake_or_delete(mysql_store *store, int action, const job_set *set)
+static int run_now_or_delete(mysql_store *store, int action, const job_set *set)
 {
     const mysql_arg *seqs = ARGS(int_list_arg(set->seqs, set->count));
     int rc;
@@ -87,13 +106,17 @@ static int wake_or_delete(mysql_store *store, int action, const job_set *set)
         return jobq__mysql_run(store, SQL_JOBS_WAKE, seqs);
     rc = set->has_expiries ? jobq__mysql_run(store, SQL_JOB_EXPIRIES_DELETE, seqs) : 0;
     rc = rc ? rc : jobq__mysql_run(store, SQL_JOBS_DELETE, seqs);
+    /* Give the unique key of each deleted job to the job that waits for it. */
     for (size_t i = 0; i < set->count && rc == 0; i++)
-        if (set->keys[i].p)
-            rc = jobq__mysql_pass_key(store, set->queues[i], set->keys[i], NULL);
+        if (set->keys_to_pass[i].p)
+            rc = jobq__mysql_pass_key(store, set->queues[i], set->keys_to_pass[i],
+                                      /* next_due */ NULL);
     return rc;
 }
 
-/* Cancelled jobs count against their queue's capacity again when they are retried. */
+/* Cancelled jobs are the only dead jobs that do not count against a queue's capacity, so a retry
+ * adds them to the queue's estimated size. If the retry is then refused, the estimate is too high.
+ * That is harmless, because a push counts the jobs before it reports a full queue. */
 static int count_retries_against_capacity(mysql_store *store, const jobq_update_params *params,
                                           mysql_arg seqs)
 {
@@ -102,8 +125,8 @@ static int count_retries_against_capacity(mysql_store *store, const jobq_update_
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
-/* Returns 0 if the action applies to the job, or else the reason why not. The fence counts a job's
- * deliveries. If it has grown since the caller read it, the job is reported as not found. */
+/* Returns 0 if the action applies to the job, or else the reason why not. A job that has run again
+ * since the caller read its fence is reported as not found. */
 static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
 {
     if (params->fences && row->integer(row, FENCE) > params->fences[i])
@@ -111,35 +134,14 @@ static int read_result(const jobq_update_params *params, const jobq__sql_rows *r
     return (int)row->integer(row, RESULT);
 }
 
-static int update_jobs(mysql_store *store, void *context)
+/* Applies the action to the rows of SQL_JOBS_TO_UPDATE_GET, and sets the result of each job. */
+static int apply_action(mysql_store *store, const jobq_update_params *params, jobq__sql_rows *rows)
 {
-    const jobq_update_params *params = context;
-    const mysql_arg ids = bytes_list_arg(params->ids, params->count);
     job_set set = {0};
-    mysql_arg seqs;
-    jobq__sql_rows *rows;
-    /* set.seqs first holds all unreserved jobs, as the argument of the queries below. The loop then
-     * refills it with those that the action applies to. */
-    const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
-                                                    set.seqs, params->count);
-    int rc;
+    int rc = 0;
 
-    for (size_t i = 0; i < params->count; i++)
-        params->results[i] = JOBQ_ENOTFOUND;
-    if (found_count <= 0)
-        return found_count;
-
-    seqs = int_list_arg(set.seqs, (size_t)found_count);
-    rc = count_retries_against_capacity(store, params, seqs);
-    if (rc < 0)
-        return rc;
-    rc = jobq__mysql_select(
-        store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
-        ARGS(ids, seqs, int_arg(params->action), int_arg(params->states),
-             int_arg(params->only_plain)),
-        &rows);
     while (rc == 0 && set.count < params->count && rows->next(rows)) {
-        const size_t i = (size_t)rows->integer(rows, INDEX);
+        const size_t i = (size_t)rows->integer(rows, ID_INDEX);
 
         if (i >= params->count)
             return jobq__mysql_missing_result_error();
@@ -149,9 +151,38 @@ static int update_jobs(mysql_store *store, void *context)
         if (params->action == JOBQ_UPDATE_RETRY)
             rc = retry_job(store, rows, params->fresh, &params->results[i]);
         else
-            rc = add_to_set(store, rows, params->action, &set);
+            rc = journal_and_add_to_set(store, rows, params->action, &set);
     }
-    return rc < 0 || set.count == 0 ? rc : wake_or_delete(store, params->action, &set);
+    return rc < 0 || set.count == 0 ? rc : run_now_or_delete(store, params->action, &set);
+}
+
+static int update_jobs(mysql_store *store, const jobq_update_params *params)
+{
+    const mysql_arg ids = bytes_list_arg(params->ids, params->count);
+    int64_t unreserved_seqs[MYSQL_MAX_BATCH];
+    mysql_arg seqs;
+    jobq__sql_rows *rows;
+    /* Reserved jobs are left out before any lock is taken, because a handler's transaction can keep
+     * its job locked for a long time. */
+    const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
+                                                    unreserved_seqs, params->count);
+    int rc;
+
+    for (size_t i = 0; i < params->count; i++)
+        params->results[i] = JOBQ_ENOTFOUND;
+    if (found_count <= 0)
+        return found_count;
+
+    seqs = int_list_arg(unreserved_seqs, (size_t)found_count);
+    rc = count_retries_against_capacity(store, params, seqs);
+    if (rc < 0)
+        return rc;
+    rc = jobq__mysql_select(
+        store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
+        ARGS(ids, seqs, int_arg(params->action), int_arg(params->states),
+             int_arg(params->only_plain)),
+        &rows);
+    return rc ? rc : apply_action(store, params, rows);
 }
 
 /* Applies the action, and then the new payload that an action on a single job can carry. The edit
@@ -163,7 +194,7 @@ static int update_and_edit(mysql_store *store, void *context)
     const jobq_payload_edit *edit = &params->edit;
     jobq__sql_rows *row;
     jobq_slice history;
-    int rc = update_jobs(store, context);
+    int rc = update_jobs(store, params);
 
     if (rc < 0 || !edit->body.p || params->dry_run || params->results[0] != 0)
         return rc;

@@ -20,9 +20,8 @@
 
 typedef enum { ID_UNUSED, ID_IN_USE, ID_FREED } id_status;
 
-/* Deletes the job that has this id if its retention has ended, so that reuse of the id does not
- * depend on maintenance. *status_out says whether the id was unused, is in use or has been
- * freed. */
+/* A done or dead job keeps its id until its retention ends. This deletes such a job if it has
+ * expired, so that a push can reuse the id without waiting for the periodic cleanup. */
 static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms,
                               id_status *status_out)
 {
@@ -65,10 +64,12 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
     const int rc = free_id_if_expired(store, item->id, now_ms, &status);
 
     if (rc < 0 || status != ID_UNUSED) {
-        item->result = JOBQ_EEXISTS;
+        item->result = JOBQ_EEXISTS; /* a second attempt overwrites this */
         *can_retry_out = status == ID_FREED;
         return rc;
     }
+
+    /* No job has the id, so the conflict is about the unique key. */
     if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         return jobq__sqlite_replace(store, item, queue, due_ms, now_ms);
     return report_key_owner(store, item, queue);
@@ -83,26 +84,39 @@ typedef struct {
     bool delayed, has_group;
 } entry_range;
 
+static bool is_blocked(const entry_range *range)
+{
+    return range->has_group && !range->delayed;
+}
+
+static const char *insert_statement_for(const entry_range *range)
+{
+    const bool is_single = range->first_seq == range->last_seq;
+
+    if (is_blocked(range))
+        return SQL_INSERT_BLOCKED_RANGE;
+    if (range->delayed)
+        return is_single ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_DELAYED_RANGE;
+    return is_single ? SQL_INSERT_READY_ENTRY : SQL_INSERT_READY_RANGE;
+}
+
 /* Inserts the pending index entries, and empties the range. */
 static int flush_entries(sqlite_store *store, entry_range *pending)
 {
     const entry_range range = *pending;
-    const char *sql = range.delayed ? SQL_INSERT_DELAYED_RANGE : SQL_INSERT_READY_RANGE;
 
     if (range.first_seq == 0)
         return 0;
-    if (range.first_seq == range.last_seq)
-        sql = range.delayed ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_READY_ENTRY;
     pending->first_seq = 0;
-    /* Blocked jobs must not overtake their group, even if the system clock was set back. */
-    if (range.has_group && !range.delayed) {
+    /* A group's jobs run in the order of their due times. If the system clock was set back, the
+     * new jobs' times must be raised, or they would overtake the older jobs. */
+    if (is_blocked(&range)) {
         const int rc = jobq__sqlite_keep_group_order(store, range.first_seq, range.last_seq);
 
         if (rc < 0)
             return rc;
-        sql = SQL_INSERT_BLOCKED_RANGE;
     }
-    return jobq__sqlite_execute(store, sql,
+    return jobq__sqlite_execute(store, insert_statement_for(&range),
                                 ARGS(INTEGER(range.queue), INTEGER(range.rank),
                                      INTEGER(range.due_ms), INTEGER(range.first_seq),
                                      INTEGER(range.last_seq)));
@@ -128,11 +142,21 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
     return rc;
 }
 
-/* Adds the job that was just inserted to the pending range, or deletes it if the queue is full. The
- * capacity check counts index entries, so pending entries are flushed first, unless the queue is
- * known to have no capacity limit. */
-static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                              int64_t now_ms, entry_range *pending)
+/* Counts a new job against its queue's capacity, or returns JOBQ_EFULL. The check counts index
+ * entries, so the pending ones must be written first. That is unnecessary if an earlier check in
+ * this transaction has found that the queue has no maximum size. */
+static int take_capacity(sqlite_store *store, const jobq_push *item, int64_t queue,
+                         entry_range *pending)
+{
+    const bool is_known_unlimited = queue == store->unlimited_queue;
+    const int rc = is_known_unlimited ? 0 : flush_entries(store, pending);
+
+    return rc < 0 ? rc : jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);
+}
+
+/* Adds the job that was just inserted to the pending range, or deletes it if the queue is full. */
+static int index_or_reject_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                               int64_t now_ms, entry_range *pending)
 {
     const int64_t seq = sqlite3_last_insert_rowid(store->db);
     const entry_range entry = {.queue = queue,
@@ -142,9 +166,8 @@ static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queu
                                .rank = jobq__sql_rank(item->priority),
                                .delayed = due_ms > now_ms,
                                .has_group = item->group.p != NULL};
-    int rc = queue == store->unlimited_queue ? 0 : flush_entries(store, pending);
+    const int rc = take_capacity(store, item, queue, pending);
 
-    rc = rc < 0 ? rc : jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);
     if (rc == JOBQ_EFULL) {
         item->result = JOBQ_EFULL;
         return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_NONE, NO_DATA);
@@ -154,8 +177,9 @@ static int index_inserted_job(sqlite_store *store, jobq_push *item, int64_t queu
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-/* Inserts the job's row, without an index entry. Returns 1, 0 if its id or unique key is in use, or
- * an error. `key_state` says whether the job holds its unique key or waits for it. */
+/* Inserts the job's row, without an index entry. Returns 1 on success, 0 if its id or unique key is
+ * in use, or an error code. `key_state` is SQL_KEY_OWNED, except for a job that is to replace a
+ * running one, and so must wait for that job's unique key. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state)
 {
@@ -192,9 +216,9 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
 
     if (inserted < 0)
         return inserted;
-    item->result = JOBQ_PUSH_STORED;
+    item->result = JOBQ_PUSH_STORED; /* unless a full queue or a conflict changes it below */
     if (inserted)
-        return index_inserted_job(store, item, queue, due_ms, now_ms, pending);
+        return index_or_reject_job(store, item, queue, due_ms, now_ms, pending);
 
     /* The conflict may be with an earlier job of this call, whose entry is still pending. */
     rc = flush_entries(store, pending);

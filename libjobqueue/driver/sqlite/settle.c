@@ -8,10 +8,9 @@
  * if that succeeds. A worker that has lost its lease therefore changes nothing. The token consists
  * of the job's primary key (seq) and a random number (nonce).
  *
- * Concurrency and rate limits count jobs by group, such as a customer. A job that has passed its
- * limits holds an admission, its share of them. jobq__sqlite_journal_change clears the admission's
- * flags, except for `kept_flags`, and logs that in the queue's journal, so that the next job can
- * run.
+ * Concurrency and rate limits count jobs by group, such as a customer. A job that they have let
+ * through has an admission: flags that make it occupy a slot of the limit. Releasing the slot is
+ * written to the journal, the queue's event log, so that the group's next job can run.
  */
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -24,11 +23,42 @@ enum { ALL_ADMISSION_FLAGS = UINT8_MAX };
         INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
         INTEGER((counters).suspensions)
 
+/* Releases the slot of a job that is done or dead, and tells its batch or chain, if it has one. */
+static int journal_job_end(sqlite_store *store, int64_t seq, jobq_job_event event,
+                           jobq_slice result)
+{
+    return jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = event, .data = result});
+}
+
+/* Releases the slot of a job that will be retried. If its group runs in strict order, the job keeps
+ * the flag ORDERED, so that no later job overtakes it during the backoff. */
+static int journal_retry(sqlite_store *store, int64_t seq)
+{
+    return jobq__sqlite_journal_change(store, seq,
+                                       (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
+}
+
+/* Tells the job's rate limit that the job has started. The job keeps its slot. */
+static int journal_start(sqlite_store *store, int64_t seq)
+{
+    return jobq__sqlite_journal_change(
+        store, seq,
+        (sqlite_change){.kept_flags = ALL_ADMISSION_FLAGS, .added_flags = JOBQ_ADMISSION_STARTED});
+}
+
+/* If the settlement gives the job a new group, releases its slot in the old one. */
+static int leave_old_group(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
+{
+    return settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
+}
+
 static int store_if_present(sqlite_store *store, const char *sql, int64_t seq, jobq_slice value)
 {
     return value.p ? jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq), BLOB(value))) : 0;
 }
 
+/* These three values are the job's "details", which have tables of their own. The updates below
+ * note in the job's row that it has some (jobq__sql_has_details). */
 static int store_error_result_and_history(sqlite_store *store, const jobq_settlement *settlement,
                                           int64_t seq)
 {
@@ -43,13 +73,12 @@ static int store_error_result_and_history(sqlite_store *store, const jobq_settle
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {
-    const sqlite_change change = {.event = JOBQ_JOB_EVENT_DONE, .data = settlement->stored_result};
     int rc;
 
     if (settlement->keep_ms <= 0)
-        return jobq__sqlite_delete_job(store, seq, change.event, change.data);
+        return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_DONE, settlement->stored_result);
 
-    rc = jobq__sqlite_journal_change(store, seq, change);
+    rc = journal_job_end(store, seq, JOBQ_JOB_EVENT_DONE, settlement->stored_result);
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_MARK_DONE,
@@ -60,11 +89,10 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
     return rc;
 }
 
-/* Stores the new payload, priority and optional group that a framework has given a retry. The
- * admission belongs to the old group, so it is returned first. */
+/* Stores the new payload, priority and optional group that a framework has given a retry. */
 static int replace_payload(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
-    const int rc = settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
+    const int rc = leave_old_group(store, settlement, seq);
 
     if (rc < 0)
         return rc;
@@ -74,8 +102,8 @@ static int replace_payload(sqlite_store *store, const jobq_settlement *settlemen
                                      STRING(settlement->group)));
 }
 
-/* Schedules the job's next attempt and returns its admission. If its group runs in strict order,
- * the job keeps the flag ORDERED, so that no later job overtakes it while it waits. */
+/* Schedules the job's next attempt. The UPDATE returns whether the job is delayed, because it may
+ * skip the delay: for example, if the job `awaits` a signal that has arrived in the meantime. */
 static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                  int64_t now_ms)
 {
@@ -93,8 +121,7 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
              INTEGER(settlement->awaits)),
         &is_delayed);
     if (rc == 0)
-        rc = jobq__sqlite_journal_change(store, seq,
-                                         (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
+        rc = journal_retry(store, seq);
     if (rc != 0)
         return rc;
     return jobq__sqlite_add_index_entry(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
@@ -119,7 +146,7 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
 static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t has_group = false;
-    int rc = settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
+    int rc = leave_old_group(store, settlement, seq);
 
     if (rc == 0)
         rc = jobq__sqlite_select_integer(store, SQL_RETURN_TO_GROUP,
@@ -144,7 +171,7 @@ static int mark_dead(sqlite_store *store, const jobq_settlement *settlement, int
 
     if (rc != 0)
         return rc;
-    return jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
+    return journal_job_end(store, seq, JOBQ_JOB_EVENT_DEAD, NO_DATA);
 }
 
 static bool keeps_reservation(uint8_t op)
@@ -166,9 +193,8 @@ static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int
     if (settlement->op == JOBQ_OP_FREE_KEY)
         return jobq__sqlite_release_unique_key(store, seq);
     if (settlement->op == JOBQ_OP_STARTED)
-        return jobq__sqlite_journal_change(store, seq,
-                                           (sqlite_change){.kept_flags = ALL_ADMISSION_FLAGS,
-                                                           .added_flags = JOBQ_ADMISSION_STARTED});
+        return journal_start(store, seq);
+    /* JOBQ_OP_PROGRESS: until the job ends, the column for its result holds its progress. */
     rc = store_if_present(store, SQL_SET_RESULT, seq, settlement->stored_result);
     return rc ? rc : jobq__sqlite_execute(store, SQL_SET_HAS_DETAIL, ARGS(INTEGER(seq)));
 }

@@ -8,8 +8,9 @@
  * workers of a queue see the same wait, so the store keeps the time of the last report, and only
  * the worker that updates this time reports.
  *
- * A job that is subject to a limit is "blocked" until a worker asks for jobs and the limit allows
- * it. It is then "admitted" (made ready). Waiting for a limit does not count as a long wait.
+ * Only the wait for a free worker counts, and not the time for which a concurrency or rate limit
+ * holds a job back. A job under such a limit is in the state "blocked" during both waits: it
+ * becomes ready only when the limit allows it and a worker asks for jobs.
  */
 #include "worker/scheduler/long_wait.h"
 
@@ -54,10 +55,10 @@ static int64_t age_of(const jobq__scheduler *scheduler, const jobq_record *recor
     return age_ms > 0 ? age_ms : 0;
 }
 
-/* Returns the wait of the queue's first job in `state`, 0 if there is none, or a negative error
- * code. This lists one job instead of reading the queue's statistics, which take longer the more
- * jobs there are. */
-static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, uint8_t state)
+/* Sets *job_out to the queue's first job in `state`, or to NULL. Returns 0 or an error code. The
+ * queue's statistics are not used, because they take longer the more jobs there are. */
+static int read_first_job(jobq__scheduler *scheduler, jobq_slice queue, uint8_t state,
+                          const jobq_record **job_out)
 {
     jobq_list_params list = {
         .queue = queue, .state = state, .limit = 1, .keys_only = true, .out = &scheduler->scratch};
@@ -66,71 +67,97 @@ static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, u
     jobq__batch_reset(list.out);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_list(scheduler->store, &list);
-    if (rc < 0 || !list.out->first)
-        return rc;
-    if (state == JOBQ_BLOCKED || !jobq__coordination_must_block(scheduler, list.out->first))
-        return age_of(scheduler, list.out->first);
-    /* This ready job is subject to a limit that has not been applied to it yet, so its wait may not
-     * count. Have it blocked, and let blocked_wait_ms judge it in a later pass. */
-    jobq__coordination_request_blocking(scheduler, queue);
-    return 0;
+    *job_out = list.out->first;
+    return rc;
 }
 
-/* Returns how long queue i's first blocked job has waited for a worker, or an error code. The job's
- * age would include the wait for its limit. It is therefore capped at the time for which the limit
- * has allowed jobs to run (they are "runnable") while all children of this worker were busy. */
-static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
+static bool has_idle_child(const jobq__scheduler *scheduler)
 {
-    int64_t *since_ms = &scheduler->long_wait->queues[i].runnable_since_ms, wait_ms;
+    return scheduler->input.fetch.idle_children > 0;
+}
 
-    if (scheduler->input.fetch.idle_children > 0 ||
-        !jobq__coordination_has_runnable(scheduler, scheduler->queues[i])) {
-        *since_ms = 0;
+/* Returns the wait of the queue's first ready job, 0 if there is none, or an error code. */
+static int64_t check_ready_jobs(jobq__scheduler *scheduler, jobq_slice queue)
+{
+    const bool found_queues_empty = scheduler->input.limits.empty_since_ms > 0;
+    const jobq_record *job;
+    int rc;
+
+    /* An idle worker need not look for a ready job, because the store would have woken it. */
+    if (found_queues_empty && has_idle_child(scheduler))
+        return 0;
+    rc = read_first_job(scheduler, queue, JOBQ_READY, &job);
+    if (rc < 0 || !job)
+        return rc;
+
+    /* A job that is pushed to a queue with a limit can be ready until a worker applies the limit.
+     * Ask for that now, so that a later pass measures the job in check_blocked_jobs. */
+    if (jobq__coordination_must_block(scheduler, job)) {
+        jobq__coordination_request_blocking(scheduler, queue);
+        return 0;
+    }
+    return age_of(scheduler, job);
+}
+
+/* Returns how long the queue's first blocked job has waited for a worker, or an error code. If a
+ * rate limit held the job back for an hour, and has had room for the last 10 s while all child
+ * processes were busy, the result is 10 s. The start of those 10 s is kept in `watched`. */
+static int64_t check_blocked_jobs(jobq__scheduler *scheduler, jobq_slice queue,
+                                  jobq__watched_queue *watched)
+{
+    const jobq_record *job;
+    int rc;
+
+    if (has_idle_child(scheduler) || !jobq__coordination_has_runnable(scheduler, queue)) {
+        watched->runnable_since_ms = 0;
         return 0;
     }
 
-    if (*since_ms == 0)
-        *since_ms = scheduler->now_ms;
-    wait_ms = first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_BLOCKED);
-    return jobq__min(wait_ms, scheduler->now_ms - *since_ms);
+    if (watched->runnable_since_ms == 0)
+        watched->runnable_since_ms = scheduler->now_ms;
+    rc = read_first_job(scheduler, queue, JOBQ_BLOCKED, &job);
+    if (rc < 0 || !job)
+        return rc;
+    return jobq__min(age_of(scheduler, job), scheduler->now_ms - watched->runnable_since_ms);
 }
 
-/* Returns the longest wait among queue i's first ready job, its first blocked job and the jobs that
- * this worker has prefetched from it, or an error code. */
-static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
+static int64_t longest_prefetched_wait_ms(const jobq__scheduler *scheduler, jobq_slice queue)
 {
-    /* An idle worker need not look for a ready job, because the store would have woken it. */
-    const bool is_idle =
-        scheduler->input.limits.empty_since_ms > 0 && scheduler->input.fetch.idle_children > 0;
-    const int64_t ready_ms =
-        is_idle ? 0 : first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_READY);
-    int64_t wait_ms;
+    int64_t wait_ms = 0;
+
+    for (const jobq__inflight *job = scheduler->jobs->prefetched.first; job; job = job->next)
+        if (job->record && jobq__slice_equal(job->record->queue, queue))
+            wait_ms = jobq__max(wait_ms, age_of(scheduler, job->record));
+    return wait_ms;
+}
+
+/* Returns the longest wait among the queue's first ready job, its first blocked job and the jobs
+ * that this worker has prefetched from it, or an error code. */
+static int64_t measure_wait_ms(jobq__scheduler *scheduler, jobq_slice queue,
+                               jobq__watched_queue *watched)
+{
+    const int64_t ready_ms = check_ready_jobs(scheduler, queue);
+    int64_t blocked_ms;
 
     if (ready_ms < 0)
         return ready_ms;
-    wait_ms = blocked_wait_ms(scheduler, i);
-    if (wait_ms < 0)
-        return wait_ms;
-
-    wait_ms = jobq__max(wait_ms, ready_ms);
-    for (const jobq__inflight *job = scheduler->jobs->prefetched.first; job; job = job->next)
-        if (job->record && jobq__slice_equal(job->record->queue, scheduler->queues[i]) &&
-            age_of(scheduler, job->record) > wait_ms)
-            wait_ms = age_of(scheduler, job->record);
-    return wait_ms;
+    blocked_ms = check_blocked_jobs(scheduler, queue, watched);
+    if (blocked_ms < 0)
+        return blocked_ms;
+    return jobq__max(jobq__max(ready_ms, blocked_ms), longest_prefetched_wait_ms(scheduler, queue));
 }
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-/* Whether the last report, whose time is stored under `key`, is at least period_ms old.
+/* Whether the last report, whose time is stored under `key`, is at least interval_ms old.
  * txn->last_read_ms is the store's current time. An unreadable time, or one in the future, counts
  * as no report. */
-static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t period_ms)
+static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t interval_ms)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
     const int64_t reported_ms = jobq__decode_int(&in);
 
-    return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - period_ms;
+    return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - interval_ms;
 }
 
 /* Updates the stored time of the queue's last report if a new one is due, and then sets
@@ -143,6 +170,7 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue, bool *clai
     jobq__txn txn;
     int rc;
 
+    /* The report times of all queues are keys of one internal queue, and share its lock. */
     jobq__txn_init(&txn, scheduler->store, JOBQ__INDEX_QUEUE);
     key = jobq__txn_key(&txn, JOBQ__KEY_LONG_WAIT, queue);
     jobq__txn_prefetch(&txn, key);
@@ -186,7 +214,7 @@ static int report_if_long_wait(jobq__scheduler *scheduler, size_t i)
 
     if (scheduler->now_ms < watched->quiet_until_ms)
         return 0;
-    wait_ms = measure_wait_ms(scheduler, i);
+    wait_ms = measure_wait_ms(scheduler, scheduler->queues[i], watched);
     if (wait_ms < 0)
         return (int)wait_ms;
     if (wait_ms < period_ms)
@@ -200,9 +228,10 @@ static int report_if_long_wait(jobq__scheduler *scheduler, size_t i)
 
 /* ---- each tick ------------------------------------------------------------------------------- */
 
-/* Asks the master process for a spare child while the event cannot be delivered, and withdraws the
- * request afterwards. Listeners run in children, and a common cause of a long wait is that all of
- * them are busy with long jobs. The spare child gets no jobs, and autoscale.c removes it. */
+/* The application's event listeners run in child processes, but a common cause of a long wait is
+ * that all children are busy. If the event is still undelivered after SPARE_CHILD_AFTER_MS, this
+ * asks the master process for a spare child, which gets no jobs. It withdraws the request once all
+ * events are delivered, and autoscale.c then removes the child. */
 static void update_spare_child_request(jobq__scheduler *scheduler)
 {
     int64_t *since_ms = &scheduler->long_wait->undelivered_since_ms;
@@ -222,12 +251,14 @@ static void update_spare_child_request(jobq__scheduler *scheduler)
 static void silence_paused_queues(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
+    const bool is_worker_paused = input->control.paused || input->fetch.vetoed;
+    const bool serves_all_queues =
+        scheduler->control->served_count == scheduler->worker->queue_count;
 
-    if (scheduler->control->served_count == scheduler->worker->queue_count &&
-        !input->control.paused && !input->fetch.vetoed)
+    if (serves_all_queues && !is_worker_paused)
         return;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        if (scheduler->control->paused[i] || input->control.paused || input->fetch.vetoed)
+        if (scheduler->control->paused[i] || is_worker_paused)
             scheduler->long_wait->queues[i] = (jobq__watched_queue){
                 .quiet_until_ms = scheduler->now_ms + scheduler->settings->long_wait_ms};
 }

@@ -21,6 +21,8 @@ use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
  * messenger:consume in its events, retries and rate limits with every release. Each turn therefore calls Worker::run()
  * again, and ends when the worker polls an Inbox for the second time, which throws EndOfTurn.
  *
+ * Once the worker has started, IsolatingDispatcher catches the exceptions of event listeners.
+ *
  * @internal
  */
 final class SteppedWorker
@@ -58,7 +60,7 @@ final class SteppedWorker
     /** Dispatches WorkerStartedEvent. */
     public function start(): void
     {
-        $this->turn(null);
+        $this->turnWithoutPolling();
     }
 
     /**
@@ -82,7 +84,7 @@ final class SteppedWorker
         $source = function (ReceiverInterface $transport) use (&$received): \Generator {
             foreach ($transport->get() as $envelope) {
                 $received = true;
-                $this->bus->failure = null; // A listener's error for the previous message must not fail this one.
+                $this->forgetListenerFailure();
                 yield $envelope;
             }
         };
@@ -91,7 +93,7 @@ final class SteppedWorker
         return $received;
     }
 
-    /** Flushes the batch handlers, or else dispatches the WorkerRunningEvent of an idle worker. */
+    /** Lets the worker find no message, so that it flushes its batch handlers or dispatches WorkerRunningEvent. */
     public function idle(): void
     {
         $this->turn([]);
@@ -111,36 +113,68 @@ final class SteppedWorker
     {
         if (!$this->stopped && $this->events->started) {
             $this->worker->stop();
-            $this->turn(null);
+            $this->turnWithoutPolling();
         }
     }
 
     /**
-     * Runs one turn.
+     * Runs one turn, in which the worker can poll each transport once.
      *
-     * @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name, the
-     *     function that supplies its messages. Other transports appear empty, so [] makes the worker idle. Null ends
-     *     the turn at the first poll, so that the worker only starts or stops.
-     * @throws \Throwable the error that kept Messenger from sending a message for its retry
+     * @param array<string, \Closure(ReceiverInterface): iterable<Envelope>> $sources by transport name, the function
+     *     that supplies its messages. Other transports appear empty.
      */
-    private function turn(?array $sources): void
+    private function turn(array $sources): void
     {
         foreach ($this->inboxes as $name => $inbox) {
-            $inbox->source = $sources === null ? null : $sources[$name] ?? static fn() => [];
+            $inbox->source = $sources[$name] ?? static fn() => [];
         }
-        $this->bus->failure = null;
+        $this->runWorker();
+    }
+
+    /** Lets the worker only start or stop. An Inbox without a source throws EndOfTurn at the first poll. */
+    private function turnWithoutPolling(): void
+    {
+        foreach ($this->inboxes as $inbox) {
+            $inbox->source = null;
+        }
+        $this->runWorker();
+    }
+
+    private function runWorker(): void
+    {
+        $this->forgetListenerFailure();
         try {
             $this->worker->run(['sleep' => 0]);
             $this->stopped = true;
         } catch (EndOfTurn) {
             // This is the normal end of a turn.
         } finally {
-            $error = $this->events->retryError;
-            $this->events->retryError = null;
-            $this->events->unsentMessages = [];
+            $error = $this->takeRetryError();
         }
         if ($error) {
             throw $error;
         }
+    }
+
+    /**
+     * If a listener of WorkerMessageReceivedEvent throws, the bus fails the message with that exception instead of
+     * calling its handlers. The exception must not fail the next message too.
+     */
+    private function forgetListenerFailure(): void
+    {
+        $this->bus->failure = null;
+    }
+
+    /**
+     * Messenger retries a message by sending a copy. If that send fails, the dispatcher records the error, and lists
+     * the message so that Inbox does not acknowledge it. This returns the error, and clears both for the next turn.
+     */
+    private function takeRetryError(): ?\Throwable
+    {
+        $error = $this->events->retryError;
+        $this->events->retryError = null;
+        $this->events->unsentMessages = [];
+
+        return $error;
     }
 }

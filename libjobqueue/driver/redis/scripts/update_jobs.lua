@@ -6,13 +6,13 @@
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    JOBQ_UPDATE_*
 --   ARGV[2]    the states to act on, one bit each
---   ARGV[3]    1 to leave out the jobs that have attachments or are journaled
+--   ARGV[3]    1 to leave out the jobs that have attachments or belong to a chain or batch
 --   ARGV[4]    1 for a dry run
---   ARGV[5]    1 if a retry deletes the attachments
+--   ARGV[5]    1 if a retry deletes the attachments (the job's saved step results and signals)
 --   ARGV[6]    the number of jobs
 --   ARGV[7..9] the header, body and history entry of an edit; empty if there is none
---   ARGV[10..] the ids, and then optionally the fence of each as the caller read it;
---              a job that has run since then counts as not found
+--   ARGV[10..] the ids, and then optionally the fence (total number of deliveries) of each as the
+--              caller read it; a job that has run since then counts as not found
 --
 -- Returns one result per id:
 --   0               success
@@ -22,12 +22,11 @@
 --   JOBQ_EEXISTS    another job owns its unique key
 --   JOBQ_EINVAL     it cannot run now, because it waits for an attachment, such as a signal
 --
--- Terms:
---   record       a delayed, blocked, done or dead job, stored in the hash :jobs
---   location     "priority:entry id", the stream entry of a ready or reserved job
---   attachments  values stored with a job, such as saved step results and signals
---   journaled    the job's end is written to the queue's event log, as a chain or batch requires
---   fence        a job's total number of deliveries, which is never reset
+-- A job is stored as two encoded strings: `job` is what was pushed, and `meta` has its counters and
+-- flags. They are in one of two places:
+-- - A delayed, blocked, done or dead job is a "record" in the hash :jobs.
+-- - A ready or reserved job is an entry of the stream for its priority. Its "location" is
+--   "priority:entry id". The only action that applies to a ready job is deletion.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -48,10 +47,12 @@ local first_fence_arg = FIRST_ID_ARG + tonumber(ARGV[6])
 local ids = {unpack(ARGV, FIRST_ID_ARG, first_fence_arg - 1)}
 local fences = {unpack(ARGV, first_fence_arg)}
 local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
-local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
+-- The unique keys of the jobs retried so far. A dry run does not store them, but must still report
+-- a conflict if two of the given jobs have the same key.
+local acquired_keys = {}
 
--- Returns the job without the suffix that limits may have appended to its group (such as a
--- customer). The suffix stands for the limits that matched, and a retried job is matched anew.
+-- Returns the job with the group (such as "tenant-1") with which it was pushed. The stored name may
+-- have a suffix for the pauses and limits that applied to the job, which may have changed since.
 local function with_pushed_group(job, id)
     local group = group_of(job)
     local separator = group and group:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
@@ -63,7 +64,7 @@ end
 local function apply_edit(id, record)
     if new_body ~= '' then
         record.job = with_payload(record.job, new_header ~= '' and new_header, new_body)
-        record.meta = with_detail(record.meta)
+        record.meta = with_detail(record.meta) -- flags that the job has a history
         append_history(queue, id, history_entry)
     end
 end
@@ -80,16 +81,21 @@ local function retry(id, record)
         end
         acquired_keys[unique_key] = true
     end
+
     if not dry_run then
         apply_edit(id, record)
         local meta = decode_meta(record.meta)
-        reset_attempts(meta, now, now)
+        reset_attempts(meta, now, now) -- the last argument is the new due time
         delete_finished_record(queue, id)
         if drops_attachments then
             delete_attachments(queue, id)
         end
         meta.has_attachments = job_has_attachments(queue, id)
+
+        -- Tell the job's chain or batch, if any, through the queue's event log. The zeros say that
+        -- the job occupies no slot of a concurrency limit, either before or after the change.
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
+        -- A job that has a group is blocked until the group's limits let it run.
         store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
             with_pushed_group(record.job, id))
         if unique_key then
@@ -101,7 +107,9 @@ end
 
 -- Ends the delay of a job. Returns its result.
 local function run_now(id, record)
-    if record.time == IS_SUCCESSOR then -- a marker, not a time: it waits for a unique key
+    -- A job that waits to take over another job's unique key is stored as delayed, with the marker
+    -- IS_SUCCESSOR in place of its due time.
+    if record.time == IS_SUCCESSOR then
         return JOBQ_EEXISTS
     elseif awaited_key(queue, id) then
         return JOBQ_EINVAL
@@ -112,10 +120,10 @@ local function run_now(id, record)
     return 0
 end
 
--- Whether a stream has delivered entries. If not, its jobs need no check for a reservation.
+-- Whether XPENDING lists any entry of the stream. Only such an entry can be a reserved job.
 local has_pending = memoize(function(stream) return pending_counts(stream)[1] ~= nil end)
 
--- Returns a stream entry in the form that delete_jobs() takes, unless a worker has reserved it.
+-- Returns the job at a location, or nil if it is missing or a worker has reserved it.
 local function read_ready(location)
     local priority, entry_id = split_location(location)
     local stream = queue .. ':p' .. priority
@@ -125,7 +133,8 @@ local function read_ready(location)
     end
 end
 
--- Returns the fence of a result of read_job(). Redis counts the deliveries of a stream entry.
+-- Returns a job's total number of deliveries. A stream entry cannot be updated, so its `meta` lacks
+-- the deliveries of the entry itself, which Redis counts.
 local function fence_of(found)
     if not found.location then
         return decode_meta(found.meta).fence
@@ -135,15 +144,16 @@ local function fence_of(found)
     return decode_meta(found.meta, entry_id, delivery_count).fence
 end
 
--- Returns a job's record or the result of read_ready(), or nil if the job is reserved or missing.
--- The last two arguments are its values in :jobs and :ids, or false where it has none.
+-- Returns a table with the job's `state`, `job` and `meta`, or nil if it is reserved or missing.
+-- The table has a `location` only if the job is in a stream. The last two arguments are the job's
+-- values in the hashes :jobs and :ids, or false. locate() finds the jobs that :ids does not list.
 local function read_job(id, encoded_record, location)
     if not encoded_record then
         location = location or locate(queue, id)
         return location and read_ready(location)
     end
     local record = decode_record(encoded_record)
-    -- A corrupt record has no readable state, so the indexes of dead jobs decide.
+    -- A corrupt record has no readable state, so check whether it is listed as dead.
     if record.is_corrupt and read_dead_record(queue, id) then
         record.state = JOBQ_DEAD
     end
@@ -163,7 +173,7 @@ for i, id in ipairs(ids) do
     local found = read_job(id, records[i], locations[i])
     if not found or not is_selected(found, fences[i]) then
         results[i] = JOBQ_ENOTFOUND
-    elseif only_plain and (attached[i] or is_journaled(found.job)) then
+    elseif only_plain and (attached[i] or is_journaled(found.job)) then -- see ARGV[3]
         results[i] = JOBQ_EPENDING
     elseif action == JOBQ_UPDATE_DELETE then
         found.id = id

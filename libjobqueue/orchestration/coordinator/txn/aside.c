@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * A dead-letter area, with automatic retries, for the coordinator, which applies a queue's limits,
- * schedules and flows in iterations called "rounds" (../round.h). A round's inputs are timers and
- * entries of the journal, the queue's event log. An input that makes a round fail is "set aside":
- * it is moved to a key of its own, together with the error, so that the other inputs can proceed.
+ * A dead-letter area for the coordinator, the code that applies a queue's limits, schedules and
+ * flows. Each run of the coordinator (a round) processes inputs: due timers, and entries of the
+ * journal, the queue's event log. One input that always fails, such as the timer of a damaged
+ * schedule, would stop all the others. It is therefore "set aside": moved to a key of its own,
+ * together with its error message (input->problem).
  *
- * One more key, the jobq__aside_retry, says when to try these inputs again:
+ * These inputs are retried a page at a time. So that new inputs do not starve, two kinds of rounds
+ * alternate. They share one stored jobq__aside_retry:
  *
- * 1. When it is due, a round processes a page of them. It stores a cursor, but no next time.
- * 2. The next round is an ordinary one, so that new inputs do not starve. It schedules the next
- *    retry: at once if pages remain, and otherwise after a delay that doubles from 1 s to 60 s.
- * 3. When no input is left, that round deletes the key instead.
+ * 1. When retry.at_ms is due, a round retries one page. It stores the position of the next page in
+ *    retry.cursor, and sets at_ms to UNSCHEDULED.
+ * 2. The next round is thus an ordinary one, which processes new inputs. It sets at_ms again: to
+ *    now if pages remain, and otherwise after a delay that doubles from 1 s to 60 s.
+ * 3. If the ordinary round finds that no input is set aside any more, it deletes the retry instead.
  */
 #include "orchestration/coordinator/txn/aside.h"
 
@@ -82,14 +85,24 @@ static jobq_slice new_key(jobq__txn *txn, size_t position)
     return jobq__txn_encoded(txn);
 }
 
+/* Stores an input that has failed, or deletes the stored copy of one that has now succeeded. */
 void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position)
 {
-    /* An input without a problem gets a NULL value, which deletes its key if it has one. */
-    const jobq_slice value = input->problem.p ? encode_input(txn, input) : jobq__slice(NULL, 0);
+    const jobq_kv stored = input->aside; /* NULL slices unless an earlier round has stored it */
+    const jobq_slice deletion = jobq__slice(NULL, 0);
+    const jobq_slice value = input->problem.p ? encode_input(txn, input) : deletion;
 
-    if (!jobq__slice_equal(value, input->aside.value))
-        jobq__txn_put(txn, input->aside.key.p ? input->aside.key : new_key(txn, position), value);
+    if (!jobq__slice_equal(value, stored.value))
+        jobq__txn_put(txn, stored.key.p ? stored.key : new_key(txn, position), value);
 }
+
+/* ---- describing an input in error messages --------------------------------------------------- */
+
+/* The three parts of a text such as `a timer of schedule "report"`. */
+typedef struct {
+    const char *input_kind, *subject_kind;
+    jobq_slice name;
+} input_description;
 
 /* Returns the first text in `bytes` that looks like a flow id, or a NULL slice. It searches instead
  * of decoding, because the input may be damaged. */
@@ -103,39 +116,48 @@ static jobq_slice find_flow_id(jobq_slice bytes)
     return jobq__slice(NULL, 0);
 }
 
-/* Writes, for example, `a timer of schedule "report"`. jobq__lane_group removes the internal suffix
- * that the name of a group of jobs may have, and leaves other names unchanged. */
-void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SIZE])
+/* Limits count jobs by group, such as a customer. jobq__lane_group removes the internal suffix that
+ * a group's name may have, and leaves other names unchanged. */
+static input_description describe_timer(jobq_kv stored)
 {
-    const jobq_journal_entry *entry = &input->entry;
-    const bool is_message = entry->kind == JOBQ_JOURNAL_MESSAGE;
-    enum { LABELS_SIZE = 50 }; /* the text around the name */
-    const char *what = is_message ? "a message" : "a journal entry";
-    const char *subject_kind = "flow";
-    jobq_slice name = find_flow_id(is_message ? entry->data : entry->header);
-    char printable[JOBQ__INPUT_TEXT_SIZE - LABELS_SIZE];
     jobq__timer timer;
 
-    if (input->timer.key.p) {
-        jobq__timer_decode(input->timer, &timer);
-        what = "a timer";
-        name = find_flow_id(timer.subject);
-        if (timer.owner == JOBQ__OWNER_SCHEDULES || timer.owner == JOBQ__OWNER_LIMITS) {
-            subject_kind = timer.owner == JOBQ__OWNER_SCHEDULES ? "schedule" : "group";
-            name = jobq__lane_group(timer.subject);
-        }
-    } else if (!name.p) {
-        subject_kind = entry->id.p ? "job" : "group";
-        name = entry->id.p ? entry->id : jobq__lane_group(entry->group);
-    }
+    jobq__timer_decode(stored, &timer);
+    if (timer.owner == JOBQ__OWNER_SCHEDULES)
+        return (input_description){"a timer", "schedule", jobq__lane_group(timer.subject)};
+    if (timer.owner == JOBQ__OWNER_LIMITS)
+        return (input_description){"a timer", "group", jobq__lane_group(timer.subject)};
+    return (input_description){"a timer", "flow", find_flow_id(timer.subject)};
+}
+
+static input_description describe_journal_entry(const jobq_journal_entry *entry)
+{
+    const bool is_message = entry->kind == JOBQ_JOURNAL_MESSAGE;
+    const char *input_kind = is_message ? "a message" : "a journal entry";
+    const jobq_slice flow_id = find_flow_id(is_message ? entry->data : entry->header);
+
+    if (flow_id.p)
+        return (input_description){input_kind, "flow", flow_id};
+    if (entry->id.p)
+        return (input_description){input_kind, "job", entry->id};
+    return (input_description){input_kind, "group", jobq__lane_group(entry->group)};
+}
+
+void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SIZE])
+{
+    enum { LABELS_SIZE = 50 }; /* the text around the name */
+    const input_description parts =
+        input->timer.key.p ? describe_timer(input->timer) : describe_journal_entry(&input->entry);
+    char printable[JOBQ__INPUT_TEXT_SIZE - LABELS_SIZE];
 
     /* A name that is empty or internal would tell the user nothing. */
-    if (!jobq__group_is_visible(name)) {
-        jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);
+    if (!jobq__group_is_visible(parts.name)) {
+        jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", parts.input_kind);
         return;
     }
-    jobq__str_one_line(printable, sizeof(printable), name.p, name.n);
-    jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s of %s \"%s\"", what, subject_kind, printable);
+    jobq__str_one_line(printable, sizeof(printable), parts.name.p, parts.name.n);
+    jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s of %s \"%s\"", parts.input_kind,
+                 parts.subject_kind, printable);
 }
 
 /* ---- retries --------------------------------------------------------------------------------- */
@@ -143,6 +165,11 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
 static jobq_slice retry_key(jobq__txn *txn)
 {
     return jobq__txn_key(txn, JOBQ__KEY_ASIDE_RETRY, jobq__slice(NULL, 0));
+}
+
+static bool is_scheduled(const jobq__aside_retry *retry)
+{
+    return retry->at_ms > UNSCHEDULED;
 }
 
 /* Stores the retry, and requests a round for its time, or at once if it is unscheduled. */
@@ -154,7 +181,7 @@ static void save_retry(jobq__txn *txn, jobq__aside_retry retry)
     jobq__encode_int(out, retry.delay_ms);
     jobq__encode_bytes(out, retry.cursor);
     jobq__txn_put(txn, retry_key(txn), jobq__txn_sealed(txn));
-    jobq__txn_wake_by(txn, retry.at_ms > 0 ? retry.at_ms : txn->now_ms);
+    jobq__txn_wake_by(txn, is_scheduled(&retry) ? retry.at_ms : txn->now_ms);
 }
 
 void jobq__aside_prefetch(jobq__txn *txn)
@@ -162,8 +189,8 @@ void jobq__aside_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, retry_key(txn));
 }
 
-/* If the stored retry is unreadable, or too far ahead because the clock has stepped back, this
- * returns an unscheduled one with the shortest delay. No input is lost by that. */
+/* Returns the stored retry. If it is missing, unreadable, or too far ahead because the clock has
+ * stepped back, this returns an unscheduled retry that starts at the first page. */
 jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, retry_key(txn)));
@@ -179,7 +206,7 @@ jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn)
 
 bool jobq__aside_retry_is_due(const jobq__txn *txn, const jobq__aside_retry *retry)
 {
-    return retry->at_ms > 0 && retry->at_ms <= txn->now_ms;
+    return is_scheduled(retry) && retry->at_ms <= txn->now_ms;
 }
 
 static jobq_kv_range aside_range(jobq__txn *txn, size_t limit)
@@ -199,7 +226,8 @@ size_t jobq__aside_read(jobq__txn *txn, const jobq__aside_retry *retry, jobq__in
     if (!jobq__txn_next_page(txn, &page))
         return 0;
     for (size_t i = 0; i < page.count; i++)
-        count += jobq__aside_decode(page.items[i], &inputs_out[count]);
+        if (jobq__aside_decode(page.items[i], &inputs_out[count]))
+            count++;
     if (page.more)
         *next_out = jobq__txn_key_after(txn, page.items[page.count - 1].key);
     return count;
@@ -214,22 +242,29 @@ void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice n
         txn, (jobq__aside_retry){.at_ms = UNSCHEDULED, .delay_ms = retry.delay_ms, .cursor = next});
 }
 
-/* Steps 2 and 3 at the top of this file. */
+static bool has_stored_inputs(jobq__txn *txn)
+{
+    jobq_kv_range first = aside_range(txn, /* limit */ 1);
+
+    return jobq__txn_next_page(txn, &first);
+}
+
+/* Steps 2 and 3 at the top of this file. `has_set_aside` says whether an input has failed in this
+ * round. */
 void jobq__aside_end_ordinary_round(jobq__txn *txn, jobq__aside_retry retry, bool has_set_aside)
 {
-    if (!retry.exists && !has_set_aside)
-        return;
-    if (retry.at_ms == UNSCHEDULED && !has_set_aside) {
-        jobq_kv_range first = aside_range(txn, /* limit */ 1);
+    const bool may_have_inputs = retry.exists || has_set_aside;
 
-        if (!jobq__txn_next_page(txn, &first)) {
-            jobq__txn_delete(txn, retry_key(txn));
-            return;
-        }
-    }
-    if (retry.at_ms == UNSCHEDULED)
+    if (!may_have_inputs)
+        return;
+    if (is_scheduled(&retry)) {
+        save_retry(txn, retry); /* each round must request the next one anew */
+    } else if (has_set_aside || has_stored_inputs(txn)) {
         retry.at_ms = txn->now_ms + (retry.cursor.p ? 0 : retry.delay_ms);
-    save_retry(txn, retry);
+        save_retry(txn, retry);
+    } else {
+        jobq__txn_delete(txn, retry_key(txn));
+    }
 }
 
 void jobq__aside_retry_now(jobq__txn *txn)
@@ -238,7 +273,8 @@ void jobq__aside_retry_now(jobq__txn *txn)
         save_retry(txn, (jobq__aside_retry){.at_ms = txn->now_ms, .delay_ms = MIN_DELAY_MS});
 }
 
-/* This need not lock the queue: a concurrent round can at worst store a deleted input again. */
+/* Deletes the inputs that cannot be decoded, as many as fit into one commit. This need not lock the
+ * queue: a concurrent round can at worst store a deleted input again. */
 int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue)
 {
     jobq__txn txn;

@@ -10,12 +10,16 @@
 --   it is dead.
 -- - NOTIFY_ACKNOWLEDGED: a listener has fetched for that wakeup, so the others need not.
 --
--- Besides a ready job, work can be a round: a run of the coordinator, the code that applies a
--- queue's limits and advances its flows. Marks are the index positions at which a worker resumes
--- scanning a queue, to skip deleted rows (scan_start.c). There is one per rank (priority).
+-- A worker with many queues would have to change many rows whenever it becomes busy or idle. It
+-- therefore lists its queues once, under the negative key ~key, and switches them all on and off
+-- with one row for the queue ''. For the key 5, the rows (-6, 'mail') and (-6, 'sms') count only
+-- while the row (5, '') exists.
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- Workers must also wake up for a round: a run of the coordinator, the code that applies a queue's
+-- limits and advances its chains and batches.
+--
+-- `@.` stands for the schema, and {ENTRY_POINT} for planner settings. `OFFSET 0` is a planner hint.
+-- See ../queries/common.sql.
 
 -- Sends a notification, unless the server's notification queue is at least half full. With a full
 -- queue, NOTIFY would make the commit fail.
@@ -37,12 +41,13 @@ CREATE OR REPLACE FUNCTION @.notify_queue(
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     max_wakeups CONSTANT int := 12;
+    -- A listener is `busy` if its last fetch returned jobs. The others are woken first.
     listeners bigint[] := ARRAY(
         SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
-    -- A worker with many queues lists them under ~key, which is negative (see register_watch()).
-    -- Replace such a key by the worker's own, or drop it if the worker is not listening now.
+    -- Replace each negative key (-6 in the example above) by the worker's own (5), or drop it if
+    -- the worker has no row for the queue ''. Other keys stay as they are.
     IF 0 > ANY (listeners) THEN
         listeners := ARRAY(
             SELECT l.key FROM unnest(listeners) k, LATERAL (
@@ -57,6 +62,7 @@ BEGIN
         RETURN;
     ELSIF due_at > now_ms THEN
         -- A delayed job needs a notification only if no other delayed job is due before it.
+        -- Successors do not count: they wait for another job's unique key, and not just for a time.
         IF always
             OR NOT EXISTS (SELECT FROM @.delayed d
                 WHERE NOT d.is_successor AND d.due > now_ms AND d.due < due_at)
@@ -64,6 +70,7 @@ BEGIN
             PERFORM @.notify({NOTIFY_DELAYED} || queue_name);
         END IF;
     ELSIF job_count < least(cardinality(listeners), max_wakeups) THEN
+        -- A wakeup is the text "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE" (wakeup.c).
         FOR i IN 1 .. job_count LOOP
             PERFORM @.notify({NOTIFY_WAKEUP} || concat_ws(
                 ' ', listeners[i], txid_current(), cardinality(listeners), queue_name));
@@ -82,7 +89,8 @@ BEGIN
     WHERE l.queue = ANY (ARRAY(SELECT chr(2) || unnest(ids))) AND l.expires_at > now_ms;
 END $$;
 
--- Tells the other listeners that they need not act on these wakeups.
+-- Tells the other listeners that they need not act on these wakeups, because the listener with
+-- listener_key has fetched.
 CREATE OR REPLACE FUNCTION @.acknowledge_wakeups(wakeups text[], listener_key bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -101,14 +109,20 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns the low-water marks of one queue, one per rank, out of the marks of all queues.
+-- Deleted rows stay in the index of `ready` until a vacuum. To skip them, a worker starts its scans
+-- at a "mark": the (available_at, seq) of the last job that it took (scan_start.c). It has one mark
+-- for each queue and rank (encoded priority), and sends them as two flat arrays.
+--
+-- Returns the part of such an array that belongs to one queue.
 CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
 LANGUAGE sql IMMUTABLE AS $$
     SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]
 $$;
 
--- Checks for a ready job, locked or not. The marks are ignored unless `known_epoch` is current.
--- The epoch is a counter that changes when a job becomes ready before the marks.
+-- Checks for a ready job, locked or not. The table `rescued` has those taken from dead workers.
+--
+-- A job that returns to its old position can lie before the marks. That increments a counter, the
+-- queue's epoch. If the caller's known_epoch is outdated, the scan thus starts at the beginning.
 CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -130,7 +144,8 @@ END $$;
 -- NULL. The epochs and marks are for has_ready(). scan_modes is unused; the driver sends it with
 -- the marks. Returns:
 -- - ready: whether a queue has a ready job.
--- - next_delayed: the first due time after due_mark in any queue, or NULL.
+-- - next_delayed: when the next delayed job of any queue is due, or NULL. The search starts at the
+--   time due_mark, up to which all delayed jobs have been handled.
 -- - control_version: a counter of pauses, restarts and cancel requests.
 -- - round_at: when one of the queues next needs a round, or NULL.
 CREATE OR REPLACE FUNCTION @.poll(
@@ -163,9 +178,7 @@ BEGIN
     elapsed_us := @.microseconds_since(started);
 END $$;
 
--- Registers the queues of a worker that has too many to change a row for each whenever it becomes
--- busy or idle. They are stored once, under the bitwise complement of its key. These rows count
--- only while the worker is also a listener of the queue '', so that one row switches them all.
+-- Lists the queues of a worker that has many under its negative key (see the top of this file).
 CREATE OR REPLACE FUNCTION @.register_watch(queues text[], listener_key bigint, ttl bigint)
 RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -180,8 +193,9 @@ END $$;
 
 -- Returns the queues that have ready jobs, or that need a round now or within ahead_ms. A queue can
 -- occur more than once. due_in is the time until the work is due, and claimed_for is how long
--- another process's round may still lock it. Both are milliseconds and can be negative. The
--- recursive queries read one index entry for each queue that has rows.
+-- another process's round may still lock it. Both are milliseconds and can be negative.
+--
+-- Each recursive query is a SELECT DISTINCT queue that reads only one index entry per queue.
 CREATE OR REPLACE FUNCTION @.find_work(ahead_ms bigint)
 RETURNS TABLE (queue_name text, due_in bigint, claimed_for bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
@@ -207,12 +221,16 @@ BEGIN
             SELECT e.queue FROM @.journal e WHERE e.queue > previous.queue
             ORDER BY e.queue LIMIT 1) n
     )
+    -- Queues with ready jobs.
     SELECT q.queue, 0::bigint, 0::bigint FROM (TABLE in_ready UNION ALL TABLE in_rescued) q
     WHERE q.queue <> ''
     UNION ALL
+    -- Queues whose journal (event log) has entries for a round to process.
     SELECT q.queue, 0, c.claimed_until - now_ms FROM in_journal q, @.get_coordinator(q.queue) c
     WHERE q.queue <> ''
     UNION ALL
+    -- Queues whose last round has left work: a timer (wake_at), a recount of the jobs that wait for
+    -- a limit (recount_at), or jobs that their limit would allow now (QUEUE_HAS_RUNNABLE).
     SELECT c.queue, r.due_at - now_ms, c.claimed_until - now_ms
     FROM @.coordinator c, LATERAL (
         SELECT least(nullif(c.wake_at, 0), c.recount_at,
@@ -220,6 +238,7 @@ BEGIN
     WHERE r.due_at <= now_ms + ahead_ms;
 END $$;
 
+-- Whether the job is done, dead or deleted.
 CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
