@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lists the live workers for status commands and the dashboard. It combines the record that each
- * worker's heartbeat stores with the pending requests to pause or stop it. A process that calls
- * jobq_queue_reserve also has a record, which lists no queues.
+ * worker's heartbeat stores with the pending requests to pause or stop it.
+ *
+ * The list includes manual consumers: processes that take jobs with jobq_queue_reserve instead of
+ * running a worker. Their records name no host, queues or running jobs.
  */
 #include "core/workers.h"
 
@@ -15,10 +17,10 @@
 #include "util/error.h"
 
 struct jobq_workers {
-    jobq_batch batch;
+    jobq_batch batch; /* the store's records, and the memory of all rows and strings */
     jobq_worker_info *rows;
     size_t count;
-    bool is_out_of_memory;
+    bool is_out_of_memory; /* set by any failed copy, and checked once at the end of fill_rows */
 };
 
 static char *copy_string(jobq_workers *workers, jobq_slice string)
@@ -33,15 +35,16 @@ static char *copy_string(jobq_workers *workers, jobq_slice string)
  * strings that ends with NULL. */
 static char **split_lines(jobq_workers *workers, jobq_slice string)
 {
-    char *p = copy_string(workers, string), **lines;
+    char *rest = copy_string(workers, string);
+    char **lines;
     size_t count = 0;
 
-    for (size_t i = 0; p && p[i]; i++)
-        count += p[i] == '\n';
+    for (size_t i = 0; rest && rest[i]; i++)
+        count += rest[i] == '\n';
     lines = jobq_batch_alloc(&workers->batch, (count + 1) * sizeof(*lines));
     workers->is_out_of_memory |= !lines;
     for (size_t i = 0; lines && i < count; i++)
-        lines[i] = strsep(&p, "\n");
+        lines[i] = strsep(&rest, "\n");
     return lines;
 }
 
@@ -54,7 +57,8 @@ static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
 
     if (!status || !lines)
         return NULL;
-    while (lines[status->child_capacity]) /* any line may name a child */
+    /* A line names at most one child, so room for one pid per line is enough. */
+    while (lines[status->child_capacity])
         status->child_capacity++;
     status->child_pids =
         jobq_batch_alloc(&workers->batch, (status->child_capacity + 1) * sizeof(int64_t));
@@ -65,14 +69,13 @@ static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
     return status;
 }
 
-/* A caller of jobq_queue_reserve stores no host, so it is taken from the id, HOST:PID:RANDOM. */
+/* A manual consumer stores no host, so it is taken from the id, HOST:PID:RANDOM. */
 static jobq_slice host_of(const jobq_worker_record *record)
 {
     return record->host.n ? record->host : jobq__slice(record->id.p, strcspn(record->id.p, ":"));
 }
 
-/* Whether this is a caller of jobq_queue_reserve rather than a real worker. */
-static bool is_reserve_caller(const jobq_worker_info *worker)
+static bool is_manual_consumer(const jobq_worker_info *worker)
 {
     return worker->queues[0] == NULL;
 }
@@ -87,7 +90,7 @@ static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *worker
          row++) {
         const jobq__worker_requests requests = jobq__worker_requests_of(control.pauses, row->id);
 
-        if (requests.must_stop && !is_reserve_caller(row))
+        if (requests.must_stop && !is_manual_consumer(row))
             row->state = JOBQ_WORKER_STOPPING;
         else if (requests.paused_until_ms != JOBQ__NOT_PAUSED)
             row->state = JOBQ_WORKER_PAUSED;
@@ -170,20 +173,27 @@ void jobq_workers_free(jobq_workers *workers)
     jobq__free(workers);
 }
 
+static bool lists_queue(const jobq_worker_info *worker, jobq_slice queue)
+{
+    for (size_t i = 0; worker->queues[i]; i++)
+        if (jobq__slice_equal(jobq__slice_text(worker->queues[i]), queue))
+            return true;
+    return false;
+}
+
+/* Returns whether a running worker takes jobs from the queue. A manual consumer's queues are
+ * unknown, so it is assumed to serve any queue that has reserved jobs (`has_reserved`). */
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved)
 {
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        const char *name;
+        const jobq_worker_info *worker = &workers->rows[i];
 
-        if (jobq_workers_get(workers, i)->state != JOBQ_WORKER_RUNNING)
+        if (worker->state != JOBQ_WORKER_RUNNING)
             continue;
-        /* Such a caller lists no queues. Assume that it serves this one if that has reserved
-         * jobs. */
-        if (has_reserved && is_reserve_caller(jobq_workers_get(workers, i)))
+        if (has_reserved && is_manual_consumer(worker))
             return true;
-        for (size_t k = 0; (name = jobq_workers_get(workers, i)->queues[k]) != NULL; k++)
-            if (jobq__slice_equal(jobq__slice_text(name), queue))
-                return true;
+        if (lists_queue(worker, queue))
+            return true;
     }
     return false;
 }
@@ -198,10 +208,12 @@ const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_sli
     return NULL;
 }
 
+/* Returns whether the worker has started `job_id`, a job that it has reserved. */
 bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
 {
-    /* Such a caller reports only counts. The job is running if all of its reserved jobs are. */
-    if (is_reserve_caller(worker))
+    /* A manual consumer reports only counts, so this job is known to be running only if the
+     * consumer has started every job that it has reserved. */
+    if (is_manual_consumer(worker))
         return worker->reserved > 0 && worker->running >= worker->reserved;
     for (size_t i = 0; i < worker->job_count; i++)
         if (strcmp(worker->jobs[i].id, job_id) == 0)

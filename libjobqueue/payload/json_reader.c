@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The streaming JSON reader. It produces the same tokens as the MessagePack reader, using the
- * container lengths computed by json_count.c. The reader keeps its first error, and peek() then
- * finds no more input, so a sequence of steps needs only one check at its end.
+ * The streaming JSON reader. It produces the same tokens as the MessagePack reader, in which a list
+ * or map starts with its length. A first pass (json_count.c) therefore counts the elements.
+ *
+ * The input is reader->p[0 .. n), and reader->at is the current offset. reader->code keeps the
+ * first error. After an error, peek() finds no more input, so a sequence of steps needs only one
+ * check at its end.
  *
  * Types that JSON lacks are written as tagged values, which are objects with one special key:
- * {"$bytes": BASE64}, {"$time": RFC_3339}, {"$double": "NaN"} and {"$map": [[KEY, VALUE], ...]}. A
- * frame is a list or map that has been opened and not yet closed.
+ * {"$bytes": BASE64}, {"$time": RFC_3339}, {"$double": "NaN"} and {"$map": [[KEY, VALUE], ...]}.
+ *
+ * reader->frames is the stack of open containers: lists, maps and "$map" lists (JOBQ__FRAME_PAIRS).
+ * A frame has `left` tokens still to read, and `begun` is set once its first token has been read.
  */
 #include <jobqueue/sys/array.h>
 #include <math.h>
@@ -68,10 +73,11 @@ static int decode_string(jobq_reader *reader, jobq__buf *buf, size_t from, size_
     return buf->failed ? jobq__reader_nomem(reader) : 0;
 }
 
-/* Reads a string literal into `t`. Without escapes, `t` points into the input and the result is
- * JOBQ__KEY_INPUT. With escapes, the text is appended to `buf` and the result is JOBQ__KEY_DECODED.
- * A negative result is an error code. `message` is the error for a value that is not a string. */
-static int read_string(jobq_reader *reader, jobq__buf *buf, jobq_token *t, const char *message)
+/* Reads a string literal into `token`, or fails with `message` if the next value is not a string.
+ * Returns a negative error code, or where the token's text is:
+ * - JOBQ__KEY_INPUT: in the input, because the string has no escapes.
+ * - JOBQ__KEY_DECODED: at the end of `buf`, to which the unescaped text was appended. */
+static int read_string(jobq_reader *reader, jobq__buf *buf, jobq_token *token, const char *message)
 {
     const size_t start = buf->n;
     size_t from, to;
@@ -91,13 +97,13 @@ static int read_string(jobq_reader *reader, jobq__buf *buf, jobq_token *t, const
         return jobq__json_malformed(reader, from, "a string is not valid UTF-8");
     if (escapes && decode_string(reader, buf, from, to) < 0)
         return reader->code;
-    t->kind = JOBQ_STR;
-    t->as.text.p = escapes ? buf->p + start : reader->p + from;
-    t->as.text.n = escapes ? buf->n - start : to - from;
+    token->kind = JOBQ_STR;
+    token->as.text.p = escapes ? buf->p + start : reader->p + from;
+    token->as.text.n = escapes ? buf->n - start : to - from;
     return escapes ? JOBQ__KEY_DECODED : JOBQ__KEY_INPUT;
 }
 
-static int parse_literal(jobq_reader *reader, jobq_token *t)
+static int parse_literal(jobq_reader *reader, jobq_token *token)
 {
     static const struct {
         const char *literal;
@@ -114,15 +120,15 @@ static int parse_literal(jobq_reader *reader, jobq_token *t)
             continue;
         if (available < len)
             return jobq__json_truncated(reader, "incomplete literal");
-        t->kind = literals[i].kind;
-        t->as.boolean = literals[i].value;
+        token->kind = literals[i].kind;
+        token->as.boolean = literals[i].value;
         reader->at += len;
         return 0;
     }
     return jobq__json_malformed(reader, reader->at, "expected a JSON value");
 }
 
-static int parse_number(jobq_reader *reader, jobq_token *t)
+static int parse_number(jobq_reader *reader, jobq_token *token)
 {
     bool is_integer, truncated;
     size_t at = reader->at,
@@ -131,16 +137,16 @@ static int parse_number(jobq_reader *reader, jobq_token *t)
     if (len == 0)
         return truncated ? jobq__json_truncated(reader, "incomplete number")
                          : jobq__json_malformed(reader, at, "invalid number");
-    if (is_integer && !jobq__json_integer(reader->p + at, len, t))
+    if (is_integer && !jobq__json_integer(reader->p + at, len, token))
         return jobq__json_malformed(
             reader, at, "an integer outside -9223372036854775808 to 18446744073709551615");
     if (!is_integer) {
-        t->kind = JOBQ_DOUBLE;
+        token->kind = JOBQ_DOUBLE;
         jobq__buf_add(&reader->scratch, reader->p + at, len); /* strtod needs a terminating NUL */
-        t->as.number = jobq__str_to_double(jobq__buf_text(&reader->scratch));
+        token->as.number = jobq__str_to_double(jobq__buf_text(&reader->scratch));
         if (reader->scratch.failed)
             return jobq__reader_nomem(reader);
-        if (isinf(t->as.number))
+        if (isinf(token->as.number))
             return jobq__json_malformed(reader, at, "a number outside the range of a double");
     }
     reader->at += len;
@@ -149,169 +155,209 @@ static int parse_number(jobq_reader *reader, jobq_token *t)
 
 /* ---- tagged values: objects with one special key --------------------------------------------- */
 
-/* Converts "NaN", "Infinity" or "-Infinity", which differ in length. Returns false for other
- * text. */
-static bool decode_double(const char *p, size_t n, double *out)
+static bool text_equals(const char *text, size_t n, const char *word)
 {
-    if (n == strlen("NaN"))
-        *out = (double)NAN;
+    return n == strlen(word) && memcmp(text, word, n) == 0;
+}
+
+/* The next three functions convert a tagged value's string to a token. `at` is the offset to report
+ * in an error. */
+
+static void decode_time(jobq_reader *reader, const char *text, size_t n, size_t at,
+                        jobq_token *token)
+{
+    token->kind = JOBQ_TIME;
+    if (!jobq__rfc3339_parse(text, n, &token->as.time))
+        jobq__json_malformed(
+            reader, at, "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
+}
+
+static void decode_double(jobq_reader *reader, const char *text, size_t n, size_t at,
+                          jobq_token *token)
+{
+    token->kind = JOBQ_DOUBLE;
+    if (text_equals(text, n, "NaN"))
+        token->as.number = (double)NAN;
+    else if (text_equals(text, n, "Infinity"))
+        token->as.number = HUGE_VAL;
+    else if (text_equals(text, n, "-Infinity"))
+        token->as.number = -HUGE_VAL;
     else
-        *out = n == strlen("Infinity") ? HUGE_VAL : -HUGE_VAL;
-    return jobq__str_list_contains("NaN Infinity -Infinity", p, n);
+        jobq__json_malformed(reader, at,
+                             "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
+}
+
+static void decode_bytes(jobq_reader *reader, const char *text, size_t n, size_t at,
+                         jobq_token *token)
+{
+    /* The bytes go into reader->scratch. A string that had escapes is there already, and is decoded
+     * in place. */
+    if (text != reader->scratch.p && !jobq__buf_reserve(&reader->scratch, n + 1)) {
+        jobq__reader_nomem(reader);
+        return;
+    }
+    token->kind = JOBQ_BYTES;
+    token->as.text.p = reader->scratch.p;
+    if (!jobq__base64_decode(reader->scratch.p, text, n, &token->as.text.n))
+        jobq__json_malformed(reader, at, "\"$bytes\" needs padded base64");
 }
 
 /* Parses the string and the closing brace after the key "$time", "$double" or "$bytes". */
-static void parse_tagged_string(jobq_reader *reader, jobq_token *t, int tag)
+static void parse_tagged_string(jobq_reader *reader, jobq_token *token, int tag)
 {
     const size_t at = reader->at;
     const char *text;
     size_t n;
 
     jobq__buf_reset(&reader->scratch);
-    if (read_string(reader, &reader->scratch, t,
+    if (read_string(reader, &reader->scratch, token,
                     "\"$bytes\", \"$time\" and \"$double\" need a string") < 0)
         return;
-    text = t->as.text.p;
-    n = t->as.text.n;
-    if (tag == JOBQ__JSON_TAG_TIME) {
-        t->kind = JOBQ_TIME;
-        if (!jobq__rfc3339_parse(text, n, &t->as.time))
-            jobq__json_malformed(
-                reader, at,
-                "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
-    } else if (tag == JOBQ__JSON_TAG_DOUBLE) {
-        t->kind = JOBQ_DOUBLE;
-        if (!decode_double(text, n, &t->as.number))
-            jobq__json_malformed(reader, at,
-                                 "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
-    } else if (text != reader->scratch.p && !jobq__buf_reserve(&reader->scratch, n + 1)) {
-        jobq__reader_nomem(reader);
-    } else { /* "$bytes" is decoded into scratch, in place if the text is already there */
-        t->kind = JOBQ_BYTES;
-        t->as.text.p = reader->scratch.p;
-        if (!jobq__base64_decode(reader->scratch.p, text, n, &t->as.text.n))
-            jobq__json_malformed(reader, at, "\"$bytes\" needs padded base64");
-    }
+    text = token->as.text.p;
+    n = token->as.text.n;
+    if (tag == JOBQ__JSON_TAG_TIME)
+        decode_time(reader, text, n, at, token);
+    else if (tag == JOBQ__JSON_TAG_DOUBLE)
+        decode_double(reader, text, n, at, token);
+    else
+        decode_bytes(reader, text, n, at, token);
     expect(reader, '}', "a '}' is missing");
 }
 
-static void enter_container(jobq_reader *reader, jobq_token *t, int frame, uint32_t count,
+static void enter_container(jobq_reader *reader, jobq_token *token, int frame_kind, uint32_t count,
                             size_t at)
 {
-    t->kind = frame == JOBQ__FRAME_LIST ? JOBQ_LIST : JOBQ_MAP;
-    t->as.count = count;
-    jobq__reader_enter(reader, frame, count, at);
+    token->kind = frame_kind == JOBQ__FRAME_LIST ? JOBQ_LIST : JOBQ_MAP;
+    token->as.count = count;
+    jobq__reader_enter(reader, frame_kind, count, at);
 }
 
-/* Parses the object whose brace is at `at`. If it has only one key, that is read ahead to find out
- * whether the object is a tagged value. */
-static void parse_object(jobq_reader *reader, jobq_token *t, size_t at)
+/* Parses the object whose brace is at `at`. An object with exactly one key may be a tagged value,
+ * so that key is read ahead. */
+static void parse_object(jobq_reader *reader, jobq_token *token, size_t at)
 {
     const uint32_t count = take_container_length(reader);
     int tag = JOBQ__JSON_TAG_NONE;
 
     if (count == 1 &&
-        read_string(reader, &reader->scratch, t, "an object's key must be a string") >= 0)
-        tag = jobq__json_tag(t->as.text.p, t->as.text.n);
+        read_string(reader, &reader->scratch, token, "an object's key must be a string") >= 0)
+        tag = jobq__json_tag(token->as.text.p, token->as.text.n);
     if (tag == JOBQ__JSON_TAG_NONE) {
         reader->at = at + 1; /* an ordinary map: go back to its first key */
-        enter_container(reader, t, JOBQ__FRAME_MAP, count, at);
+        enter_container(reader, token, JOBQ__FRAME_MAP, count, at);
         return;
     }
     expect(reader, ':', "a ':' is missing after an object's key");
     if (tag != JOBQ__JSON_TAG_MAP)
-        parse_tagged_string(reader, t, tag);
+        parse_tagged_string(reader, token, tag);
     else if (expect(reader, '[', "\"$map\" needs a list of [key, value] pairs"))
-        enter_container(reader, t, JOBQ__FRAME_PAIRS, take_container_length(reader), at);
+        enter_container(reader, token, JOBQ__FRAME_PAIRS, take_container_length(reader), at);
 }
 
-static void parse_value(jobq_reader *reader, jobq_token *t)
+static void parse_value(jobq_reader *reader, jobq_token *token)
 {
     const char c = peek(reader);
 
     if (reader->code || reader->at == reader->n)
         jobq__json_truncated(reader, "a value is missing");
     else if (c == '{')
-        parse_object(reader, t, reader->at++);
+        parse_object(reader, token, reader->at++);
     else if (c == '[')
-        enter_container(reader, t, JOBQ__FRAME_LIST, take_container_length(reader), reader->at++);
+        enter_container(reader, token, JOBQ__FRAME_LIST, take_container_length(reader),
+                        reader->at++);
     else if (c == '"')
-        read_string(reader, &reader->scratch, t, "");
+        read_string(reader, &reader->scratch, token, "");
     else if (c == '-' || jobq__is_digit(c))
-        parse_number(reader, t);
+        parse_number(reader, token);
     else
-        parse_literal(reader, t);
+        parse_literal(reader, token);
 }
 
 /* ---- keys and separators --------------------------------------------------------------------- */
 
 static const char wrong_pair[] = "a \"$map\" pair must have exactly a key and a value";
 
-/* Parses a map key with the punctuation before it, and rejects a duplicate. In a "$map", that
- * punctuation closes the previous pair and opens the next. */
-static void parse_key(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
+/* Consumes the punctuation before a key of a "$map": `[` for the first pair, and `],[` later. */
+static void open_pair(jobq_reader *reader, const jobq__frame *frame)
 {
-    const bool is_pair = f->kind == JOBQ__FRAME_PAIRS;
-    const size_t decoded_at = reader->decoded_keys.n;
-    int base = JOBQ__KEY_INPUT;
-    size_t at;
-    char first;
-
-    if (is_pair && f->begun)
+    if (frame->begun) {
         expect(reader, ']', wrong_pair);
-    if (f->begun)
         expect(reader, ',', "a ',' is missing between two values");
-    if (is_pair && expect(reader, '[', "\"$map\" needs a list of [key, value] pairs") &&
-        take_container_length(reader) != 2)
+    }
+    if (!expect(reader, '[', "\"$map\" needs a list of [key, value] pairs"))
+        return;
+    if (take_container_length(reader) != 2)
         jobq__json_malformed(reader, reader->at - 1, wrong_pair);
-    first = peek(reader);
-    at = reader->at;
-    if (is_pair && first != '"')
-        parse_value(reader, t); /* jobq__reader_key accepts only an integer */
-    else
-        base = read_string(reader, &reader->decoded_keys, t, "an object's key must be a string");
-    /* The duplicate check needs the offset of the key's text, which is either in decoded_keys, or
-     * in the input after the opening quote. */
-    if (!reader->code)
-        jobq__reader_key(reader, t, base, base == JOBQ__KEY_DECODED ? decoded_at : at + 1, at);
 }
 
-static void parse_separator_and_value(jobq_reader *reader, const jobq__frame *f, jobq_token *t)
+/* Parses a map key with the punctuation before it, and rejects a duplicate. */
+static void parse_key(jobq_reader *reader, const jobq__frame *frame, jobq_token *token)
 {
-    if (f->kind == JOBQ__FRAME_MAP)
-        expect(reader, ':', "a ':' is missing after an object's key");
-    else if (f->begun)
+    const bool is_pair = frame->kind == JOBQ__FRAME_PAIRS;
+    const size_t decoded_at = reader->decoded_keys.n;
+    int text_location = JOBQ__KEY_INPUT;
+    size_t key_at, text_offset;
+    bool is_string;
+
+    if (is_pair)
+        open_pair(reader, frame);
+    else if (frame->begun)
         expect(reader, ',', "a ',' is missing between two values");
-    parse_value(reader, t);
+
+    is_string = peek(reader) == '"';
+    key_at = reader->at;
+    if (is_pair && !is_string)
+        parse_value(reader, token); /* may be an integer; jobq__reader_key rejects other types */
+    else
+        text_location =
+            read_string(reader, &reader->decoded_keys, token, "an object's key must be a string");
+    if (reader->code)
+        return;
+
+    /* The duplicate check remembers a key by the offset of its text, which is either in
+     * decoded_keys, or in the input after the opening quote. */
+    text_offset = text_location == JOBQ__KEY_DECODED ? decoded_at : key_at + 1;
+    jobq__reader_key(reader, token, text_location, text_offset, key_at);
 }
 
-static void leave_container(jobq_reader *reader, const jobq__frame *f)
+static void parse_separator_and_value(jobq_reader *reader, const jobq__frame *frame,
+                                      jobq_token *token)
 {
-    if (f->kind == JOBQ__FRAME_PAIRS && f->begun)
+    if (frame->kind == JOBQ__FRAME_MAP)
+        expect(reader, ':', "a ':' is missing after an object's key");
+    else if (frame->begun)
+        expect(reader, ',', "a ',' is missing between two values");
+    parse_value(reader, token);
+}
+
+static void leave_container(jobq_reader *reader, const jobq__frame *frame)
+{
+    if (frame->kind == JOBQ__FRAME_PAIRS && frame->begun)
         expect(reader, ']', wrong_pair);
-    expect(reader, f->kind == JOBQ__FRAME_MAP ? '}' : ']', "a ',' or closing bracket is missing");
-    if (f->kind == JOBQ__FRAME_PAIRS)
+    expect(reader, frame->kind == JOBQ__FRAME_MAP ? '}' : ']',
+           "a ',' or closing bracket is missing");
+    if (frame->kind == JOBQ__FRAME_PAIRS)
         expect(reader, '}', "a '}' is missing");
     jobq__reader_leave(reader);
 }
 
 static int expect_end(jobq_reader *reader)
 {
-    peek(reader);
+    peek(reader); /* skips trailing whitespace */
     if (reader->at < reader->n)
         jobq__reader_fail(reader, JOBQ_PROBLEM_TRAILING, reader->at,
                           "unexpected characters after the value");
     return reader->code;
 }
 
-static void parse_next_in_container(jobq_reader *reader, jobq__frame *f, jobq_token *t)
+static void parse_next_in_container(jobq_reader *reader, jobq__frame *frame, jobq_token *token)
 {
-    if (jobq__frame_wants_key(f))
-        parse_key(reader, f, t);
+    if (jobq__frame_wants_key(frame))
+        parse_key(reader, frame, token);
     else
-        parse_separator_and_value(reader, f, t);
-    f->left--;
-    f->begun = true;
+        parse_separator_and_value(reader, frame, token);
+    frame->left--;
+    frame->begun = true;
 }
 
 /* Returns 1 with the next token, 0 at the end, or an error code. The first call also runs the
@@ -325,7 +371,7 @@ int jobq__json_next(jobq_reader *reader, jobq_token *token)
         leave_container(reader, &reader->frames[reader->depth - 1]);
     if (reader->depth)
         parse_next_in_container(reader, &reader->frames[reader->depth - 1], &t);
-    else if (reader->begun)
+    else if (reader->begun) /* the top-level value is complete */
         return expect_end(reader);
     else if (jobq__json_count(reader) == 0)
         parse_value(reader, &t);

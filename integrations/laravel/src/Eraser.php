@@ -26,9 +26,17 @@ final class Eraser
     /** The pages are small, because they include the payloads. */
     private const PAGE_SIZE = 50;
 
+    /** A job's context has the key "$origin" if its chain has earlier jobs, and "$eraser" if it has later ones. */
+    private const CHAIN_CONTEXT_KEYS = ['$origin', '$eraser'];
+
     public function __construct(private readonly Queue $driver) {}
 
-    /** @return list<array> the rest of the job's chain, as items of pushMany() */
+    /**
+     * Laravel stores the later jobs of a chain inside the current job's payload. This describes each of them as if it
+     * were pushed alone, so that the library can test it against the filter.
+     *
+     * @return list<array> items for pushMany(): the job's name, its payload and its options
+     */
     public function listEmbedded(JobInfo $job): array
     {
         $payload = json_decode(Payload::envelopeOf($job) ?? '', true);
@@ -37,7 +45,8 @@ final class Eraser
             // A serialized object begins with O:length:"class".
             $class = explode('"', $command, 3)[1] ?? '';
             $fields = ['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]];
-            $message = $this->messageOf($fields + SerializedJob::payloadFields($command, Payload::isHidden($payload)));
+            $tagsAndArguments = SerializedJob::payloadFields($command, Payload::isHidden($payload));
+            $message = $this->messageOf($fields + $tagsAndArguments);
             $items[] = [$message['job'], $message['payload']] + Arr::only($message, ['sensitive', 'tags', 'group']);
         }
 
@@ -62,23 +71,35 @@ final class Eraser
     public function erase(array $criteria, array $erased, bool $dryRun): array
     {
         $filter = new ErasureFilter($criteria, $this);
-        [$count, $keptIds] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
-        $batchIds = (new BatchEraser($filter))->erase($dryRun);
-        // Each message is reported with its list, unless the list is empty.
+        [$count, $keptJobIds] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
+        $keptBatchIds = (new BatchEraser($filter))->erase($dryRun);
+        $storeOptions = $this->optionsForOtherStores($filter, $erased);
         $problems = [
-            'only some jobs match in the chains of these failed jobs, which queue:forget deletes' => $keptIds,
-            'repeat this when these batches, whose callbacks match, have finished or are cancelled' => $batchIds,
-            'other stores may have matching jobs, so repeat this with' => $this->optionsForOtherStores(
-                $filter,
-                $erased,
+            self::problem(
+                'only some jobs match in the chains of these failed jobs, which queue:forget deletes',
+                $keptJobIds,
             ),
+            self::problem(
+                'repeat this when these batches, whose callbacks match, have finished or are cancelled',
+                $keptBatchIds,
+            ),
+            self::problem('other stores may have matching jobs, so repeat this with', $storeOptions),
         ];
-        $describe = static fn(array $items, string $problem) => "$problem: " . implode(', ', $items);
 
-        return [$count, collect($problems)->filter()->map($describe)->implode('; ')];
+        return [$count, implode('; ', array_filter($problems))];
     }
 
-    /** @return list<string> "--connection=NAME" for each other store that has matching jobs or cannot be read */
+    /** Returns "description: item, item", or null if there are no items. */
+    private static function problem(string $description, array $items): ?string
+    {
+        return $items ? "$description: " . implode(', ', $items) : null;
+    }
+
+    /**
+     * An erasure covers one store, but the application's other queue connections may hold the person's jobs too.
+     *
+     * @return list<string> "--connection=NAME" for each other store that has matching jobs or cannot be read
+     */
     private function optionsForOtherStores(ErasureFilter $filter, array $erased): array
     {
         $options = [];
@@ -94,7 +115,7 @@ final class Eraser
                     $options[] = "--connection=$name";
                 }
             } catch (ActionIncomplete) {
-                // Some jobs of a chain match.
+                // The filter throws this for a chain in which only some jobs match, which is a match here too.
                 $options[] = "--connection=$name";
             } catch (\Exception $e) {
                 // The store cannot be read.
@@ -115,12 +136,21 @@ final class Eraser
         if ($job) {
             return !isset($erased[$job->id]);
         }
-        // Unlike jobs(), an erasure also matches a job by the other members of its chain, so those are tested here. A
-        // job with earlier members has the context entry "$origin", and one with later members has "$eraser".
+
+        return self::hasMatchingChain($other, $filter, $erased);
+    }
+
+    /**
+     * Whether a job of $other matches through another job of its chain. In the chain [BuildReport, MailTo($user)], the
+     * stored job BuildReport carries the user's data, although jobs() does not find it by that user.
+     */
+    private static function hasMatchingChain(Queue $other, ErasureFilter $filter, array $erased): bool
+    {
         $after = null;
         while ($page = $other->native()->jobs(state: 'any', limit: self::PAGE_SIZE, after: $after)) {
             foreach ($page as $job) {
-                $envelope = Arr::hasAny($job->context, ['$origin', '$eraser']) ? Payload::envelopeOf($job) : null;
+                $isInChain = Arr::hasAny($job->context, self::CHAIN_CONTEXT_KEYS);
+                $envelope = $isInChain ? Payload::envelopeOf($job) : null;
                 if ($envelope && !isset($erased[$job->id]) && $filter->matches($job->queue, $envelope)) {
                     return true;
                 }

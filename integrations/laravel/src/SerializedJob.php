@@ -12,7 +12,8 @@ use Illuminate\Database\Eloquent\Relations\Relation;
 
 /**
  * Finds the tags and arguments of a job that exists only in serialized form: a later member of a chain, or a failed job
- * of another driver. Filters need them, for example to erase one person's jobs (see Eraser).
+ * of another driver. Filters need them, for example to erase one person's jobs (see Eraser). As in Laravel's
+ * payload, a "command" is a job object after serialize().
  *
  * A plain unserialize() would load the job's models, which may be gone. parse() therefore allows no classes, so that
  * PHP returns "incomplete" objects with only a class name and properties. restore() then builds the real objects from
@@ -48,13 +49,19 @@ final class SerializedJob
     public static function chainOf(string $command): array
     {
         $properties = self::propertiesOf($command);
-        $isBatch = ($properties['__PHP_Incomplete_Class_Name'] ?? null) === ChainedBatch::class;
-        $chained = array_map(self::parse(...), $properties['chained'] ?? []);
+        // If this job stands for a batch within the chain, the jobs of that batch are still to come as well.
+        $ownBatch = self::classOf($properties) === ChainedBatch::class ? self::parse($command) : [];
+        $laterJobs = array_map(self::parse(...), $properties['chained'] ?? []);
 
-        return self::flatten([$isBatch ? self::parse($command) : [], $chained]);
+        return self::flatten([$ownBatch, $laterJobs]);
     }
 
-    /** @return array<string, mixed> the fields that this driver would have added to Laravel's payload */
+    /**
+     * Returns the fields that this driver adds to Laravel's payload at a push, such as the job's arguments and tags.
+     *
+     * @param bool $isHidden whether to omit the arguments, as for an encrypted job; their field is then false
+     * @return array<string, mixed>
+     */
     public static function payloadFields(string $command, bool $isHidden): array
     {
         try {
@@ -64,6 +71,7 @@ final class SerializedJob
                 (new JobOptions($job, app(Store::class)))->payloadFields();
         } catch (\Throwable) {
             // The class is gone, or the job is a closure, which cannot be restored without loading its models.
+            // The tags of its models can still be read from the serialized text.
             preg_match_all(self::MODEL_PATTERN, $command, $models, PREG_SET_ORDER);
 
             return [
@@ -74,26 +82,31 @@ final class SerializedJob
     }
 
     /**
-     * Builds a payload from the variables that a closure has captured, as parse() returns them. A model becomes its key
-     * and a tag, and other objects are dropped.
+     * Builds a payload from the variables that a closure has captured, as parse() returns them. For `use ($user)`, the
+     * data is ['user' => 42] and the tag is "App\Models\User:42". Objects other than models are dropped.
      *
      * @return array{data: array, tags: list<string>}
      */
     public static function closureFields(array $variables): array
     {
-        $fields = ['data' => [], 'tags' => []];
-        foreach ($variables as $name => $value) {
-            $properties = (array) $value;
-            if (($properties['__PHP_Incomplete_Class_Name'] ?? null) === ModelIdentifier::class) {
-                $value = $properties['id'];
-                foreach ((array) $value as $key) {
-                    $fields['tags'][] = self::modelClass($properties['class']) . ":$key";
+        $data = $tags = [];
+        foreach ($variables as $name => $variable) {
+            $properties = (array) $variable;
+            $isModel = self::classOf($properties) === ModelIdentifier::class;
+            if ($isModel) {
+                // A collection of models has a list of keys.
+                foreach ((array) $properties['id'] as $key) {
+                    $tags[] = self::modelClass($properties['class']) . ":$key";
                 }
             }
-            $fields['data'][$name] = is_array($value) ? array_filter($value, is_scalar(...)) : $value;
+
+            $value = $isModel ? $properties['id'] : $variable;
+            if (!is_object($value)) {
+                $data[$name] = is_array($value) ? array_filter($value, is_scalar(...)) : $value;
+            }
         }
 
-        return ['data' => array_filter($fields['data'], static fn($value) => !is_object($value))] + $fields;
+        return ['data' => $data, 'tags' => $tags];
     }
 
     /**
@@ -105,18 +118,28 @@ final class SerializedJob
         return @unserialize($command, ['allowed_classes' => false]);
     }
 
-    /** @return list<string> the serialized jobs in nested arrays and batches */
-    private static function flatten(mixed $jobs): array
+    /** Returns the original class of an incomplete object that was cast to an array, or null for any other array. */
+    private static function classOf(array $properties): mixed
     {
-        if (is_array($jobs)) {
-            return array_merge(...array_map(self::flatten(...), array_values($jobs)));
-        }
-        $properties = (array) $jobs;
+        return $properties['__PHP_Incomplete_Class_Name'] ?? null;
+    }
 
-        // A batch's `jobs` is an incomplete Collection, whose only array property holds the items.
-        return ($properties['__PHP_Incomplete_Class_Name'] ?? null) === ChainedBatch::class
-            ? self::flatten(array_filter((array) $properties['jobs'], is_array(...)))
-            : [serialize($jobs)];
+    /**
+     * @param mixed $node a parsed job, a parsed batch, or a nested array of both
+     * @return list<string> every job in $node, serialized again
+     */
+    private static function flatten(mixed $node): array
+    {
+        if (is_array($node)) {
+            return array_merge(...array_map(self::flatten(...), array_values($node)));
+        }
+        $properties = (array) $node;
+        if (self::classOf($properties) === ChainedBatch::class) {
+            // A batch's `jobs` is an incomplete Collection, whose only array property holds the items.
+            return self::flatten(array_filter((array) $properties['jobs'], is_array(...)));
+        }
+
+        return [serialize($node)];
     }
 
     private static function restore(mixed $value, int $depth): mixed
@@ -131,6 +154,7 @@ final class SerializedJob
             return $value;
         }
 
+        // An object that contains no model is safe to unserialize in the normal way.
         $serialized = serialize($value);
         $hasModels = str_contains($serialized, ModelIdentifier::class);
 
@@ -147,12 +171,14 @@ final class SerializedJob
         $object = (new \ReflectionClass($class))->newInstanceWithoutConstructor();
         foreach ($properties as $key => $value) {
             try {
-                $property = new \ReflectionProperty($class, last(explode("\0", (string) $key)));
+                // PHP prefixes the name of a private or protected property with "\0Class\0" or "\0*\0".
+                $name = last(explode("\0", (string) $key));
                 // Only the declaring class may initialize a readonly property.
-                $property = new \ReflectionProperty($property->class, $property->name);
+                $declaringClass = (new \ReflectionProperty($class, $name))->class;
+                $property = new \ReflectionProperty($declaringClass, $name);
                 $property->setValue($object, self::restore($value, $depth + 1));
             } catch (\ReflectionException | \TypeError) {
-                // The class has changed since. Its other properties still count.
+                // The property was removed or has changed its type since the push, so it is skipped.
             }
         }
 

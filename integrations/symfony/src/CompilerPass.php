@@ -29,12 +29,46 @@ final class CompilerPass implements CompilerPassInterface
 
     public function process(ContainerBuilder $container, mixed ...$arguments): void
     {
+        $this->extendBuses($container);
+        $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
+        $this->replaceErrorListener($container);
+        $this->addFailureTransports($container);
+        $this->addConnections($container);
+        if (function_exists('Sentry\withScope')) {
+            $this->addSentryReporter($container);
+        }
+    }
+
+    private function replaceErrorListener(ContainerBuilder $container): void
+    {
+        // ErrorDetails does the work of this listener, but masks secrets in the error.
+        $listener = 'messenger.failure.add_error_details_stamp_listener';
+        if ($container->hasDefinition($listener)) {
+            $container->getDefinition($listener)->setClass(ErrorDetails::class);
+        }
+    }
+
+    private function addSentryReporter(ContainerBuilder $container): void
+    {
+        // SentryReporter follows this setting of Sentry's bundle. The last configuration file that has it wins.
+        /** @var list<array{messenger?: array{capture_soft_fails?: bool|string}}> $configs */
+        $configs = $container->getExtensionConfig('sentry');
+        $settings = array_column(array_column($configs, 'messenger'), 'capture_soft_fails');
+        $container
+            ->register('jobqueue.sentry', SentryReporter::class)
+            ->addArgument(array_pop($settings) ?? true)
+            ->addTag('kernel.event_subscriber');
+    }
+
+    /** Gives each bus the bundle's middleware, and a HandlerTracker, which lets handlers be called one at a time. */
+    private function extendBuses(ContainerBuilder $container): void
+    {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
-            $name = "$bus.middleware";
-            if ($container->hasParameter($name)) {
+            $parameter = "$bus.middleware";
+            if ($container->hasParameter($parameter)) {
                 /** @var list<array{id: string}> $middleware */
-                $middleware = $container->getParameter($name);
-                $container->setParameter($name, self::addMiddleware($middleware));
+                $middleware = $container->getParameter($parameter);
+                $container->setParameter($parameter, self::addMiddleware($middleware));
                 $container
                     ->register("jobqueue.handler_tracker.$bus", HandlerTracker::class)
                     ->setDecoratedService(
@@ -44,63 +78,50 @@ final class CompilerPass implements CompilerPassInterface
                     ->addArgument(new Reference('.inner'));
             }
         }
-        $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
-
-        // ErrorDetails does the work of this listener, but masks secrets in the error.
-        $listener = 'messenger.failure.add_error_details_stamp_listener';
-        if ($container->hasDefinition($listener)) {
-            $container->getDefinition($listener)->setClass(ErrorDetails::class);
-        }
-        $this->addFailureTransports($container);
-        $this->addConnections($container);
-        if (function_exists('Sentry\withScope')) {
-            // SentryReporter follows this setting of Sentry's bundle. The last configuration file that has it wins.
-            /** @var list<array{messenger?: array{capture_soft_fails?: bool|string}}> $configs */
-            $configs = $container->getExtensionConfig('sentry');
-            $settings = array_column(array_column($configs, 'messenger'), 'capture_soft_fails');
-            $container
-                ->register('jobqueue.sentry', SentryReporter::class)
-                ->addArgument(array_pop($settings) ?? true)
-                ->addTag('kernel.event_subscriber');
-        }
     }
 
     /**
-     * Returns the middleware of a bus with that of the bundle added. Each class says why it is needed: for example,
-     * "abort_middleware" is AbortMiddleware.
+     * Returns the middleware of a bus with that of the bundle added. Several of them serve the service Steps, with
+     * which a handler stores its progress, suspends itself and continues later.
      *
      * @param list<array{id: string}> $middleware
      * @return list<array{id: string}>
      */
     private static function addMiddleware(array $middleware): array
     {
-        // Each key is a middleware of Messenger, and its value goes before it, or to the front if the bus lacks it.
-        $insertBefore = [
-            'dispatch_after_current_bus' => 'deferred_dispatch_guard',
-            'send_message' => 'child_middleware',
-        ];
-        foreach ($insertBefore as $next => $own) {
-            $position = self::positionsOf($next, $middleware)[0] ?? 0;
-            array_splice($middleware, $position, 0, [['id' => "jobqueue.$own"]]);
-        }
-        $positions = self::positionsOf('handle_message', $middleware);
-        if ($positions) {
-            array_splice($middleware, $positions[0], 0, [['id' => 'jobqueue.suspension_boundary']]);
-        }
-        $first = ['tracing_middleware', 'abort_middleware', 'step_middleware', 'transaction_guard'];
+        // Refuses DispatchAfterCurrentBusStamp inside a step, where the message could get lost.
+        $dispatchAt = self::positionOf('dispatch_after_current_bus', $middleware) ?? 0;
+        array_splice($middleware, $dispatchAt, 0, [['id' => 'jobqueue.deferred_dispatch_guard']]);
 
-        return [...array_map(static fn(string $own) => ['id' => "jobqueue.$own"], $first), ...$middleware];
+        // Keeps the bus from sending a message that Steps::call() stores itself.
+        $sendAt = self::positionOf('send_message', $middleware) ?? 0;
+        array_splice($middleware, $sendAt, 0, [['id' => 'jobqueue.child_middleware']]);
+
+        // Makes a suspended handler look like a normal return to the application's middleware.
+        $handleAt = self::positionOf('handle_message', $middleware);
+        if ($handleAt !== null) {
+            array_splice($middleware, $handleAt, 0, [['id' => 'jobqueue.suspension_boundary']]);
+        }
+
+        return [
+            ['id' => 'jobqueue.tracing_middleware'], // opens an OpenTelemetry span
+            ['id' => 'jobqueue.abort_middleware'], // reports the previous attempt's crash or timeout to Messenger
+            ['id' => 'jobqueue.step_middleware'], // returns a suspended message to the store
+            ['id' => 'jobqueue.transaction_guard'], // rolls back transactions that a handler has left open
+            ...$middleware,
+        ];
     }
 
     /**
-     * Returns the indexes at which a bus lists one of Messenger's middleware, by its short name or its service id.
+     * Returns the first index at which a bus lists one of Messenger's middleware, by its short name or its service id.
      *
      * @param list<array{id: string}> $middleware
-     * @return list<int>
      */
-    private static function positionsOf(string $name, array $middleware): array
+    private static function positionOf(string $name, array $middleware): ?int
     {
-        return array_keys(array_intersect(array_column($middleware, 'id'), [$name, "messenger.middleware.$name"]));
+        $ids = array_column($middleware, 'id');
+
+        return array_key_first(array_intersect($ids, [$name, "messenger.middleware.$name"]));
     }
 
     private static function hasBatchHandlers(ContainerBuilder $container): bool
@@ -120,13 +141,14 @@ final class CompilerPass implements CompilerPassInterface
         if (!$container->hasDefinition($listener)) {
             return;
         }
-        $failureTransports = $container->getDefinition($listener)->getArgument(0);
+        $failureTransportBySource = $container->getDefinition($listener)->getArgument(0);
 
         /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
         $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
         $failureTags = array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false);
+        $failureTransportNames = array_column($failureTags, 'alias');
 
-        // The services do not show whether a failure_transport is the transport's own setting or the default.
+        // A transport can have its own failure_transport or use the global one. Only the configuration tells which.
         /** @var array{messenger?: array{transports?: array<string, string|array<mixed>>}} $config */
         $config = array_replace_recursive([], ...$container->getExtensionConfig('framework'));
         $withOwnSetting = array_filter(
@@ -136,8 +158,8 @@ final class CompilerPass implements CompilerPassInterface
 
         $container
             ->getDefinition('jobqueue.transports')
-            ->addArgument(array_column($failureTags, 'alias'))
-            ->addArgument($failureTransports)
+            ->addArgument($failureTransportNames)
+            ->addArgument($failureTransportBySource)
             ->addArgument(array_keys($withOwnSetting));
     }
 
@@ -151,7 +173,7 @@ final class CompilerPass implements CompilerPassInterface
      */
     private function addConnections(ContainerBuilder $container): void
     {
-        $observers = $configured = [];
+        $observers = $unopenedCopies = [];
         /** @var array<string, string> $ids */
         $ids = $container->hasParameter('doctrine.connections') ? $container->getParameter('doctrine.connections') : [];
         foreach ($ids as $name => $id) {
@@ -163,8 +185,8 @@ final class CompilerPass implements CompilerPassInterface
                 ->addArgument(new ServiceClosureArgument(new Reference($id)));
             $observers[$name] = new Reference("jobqueue.observer.$name");
 
-            // DoctrineBundle instantiates a tagged middleware again for each connection. The tag therefore goes on a
-            // service whose factory, PHP's current(), returns the existing observer.
+            // DoctrineBundle instantiates a tagged middleware again for each connection. It must use the observer
+            // above instead, so the tag goes on a second service, whose factory is PHP's current([$observer]).
             $container
                 ->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
                 ->setFactory('current')
@@ -176,9 +198,9 @@ final class CompilerPass implements CompilerPassInterface
                 ->addArgument(
                     array_diff_key((array) $container->findDefinition($id)->getArgument(0), ['wrapperClass' => null]),
                 );
-            $configured[$name] = new ServiceClosureArgument(new Reference("jobqueue.configured_connection.$name"));
+            $unopenedCopies[$name] = new ServiceClosureArgument(new Reference("jobqueue.configured_connection.$name"));
         }
         $container->getDefinition('jobqueue.connections')->addArgument($observers);
-        $container->getDefinition('jobqueue.store_connections')->addArgument($observers)->addArgument($configured);
+        $container->getDefinition('jobqueue.store_connections')->addArgument($observers)->addArgument($unopenedCopies);
     }
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * What a running job can do with its flow: read the results of other jobs, and add jobs. A flow is
- * a chain, batch or graph of jobs, which are its "members". Its data is stored with its "home"
- * queue.
+ * a chain, batch or graph of jobs, which are its "members". The members can be in different
+ * queues, but the flow's own state is stored with one queue, its "home".
  *
  * These calls borrow the store connection of the worker or handle that has reserved the job.
  */
@@ -15,16 +15,32 @@
 #include "core/job/origin.h"
 #include "orchestration/coordinator/txn/outbox.h"
 
-/* Returns the job's number in its flow, or -1 if it is in none. Callbacks (then, catch, finally)
- * are numbered from JOBQ__FIRST_CALLBACK_INDEX. */
+/* Returns the job's number in its flow, or -1 if it is in none. */
 static int64_t index_of(const jobq_job *job)
 {
     return job ? jobq__member_index(job->header.flow.id, jobq__slice_text(job->id)) : -1;
 }
 
+static bool is_in_flow(const jobq_job *job)
+{
+    return index_of(job) >= 0;
+}
+
+/* Whether the job is its flow's then, catch or finally callback rather than a member. */
+static bool is_callback(const jobq_job *job)
+{
+    return index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX;
+}
+
+/* Gives the borrowed connection back, and returns `rc`. No call in this file marks the job done. */
+static int release_store(jobq_job *job, jobq__job_store_access *access, int rc)
+{
+    return jobq__job_release_store(job, access, /* for_done */ false, rc);
+}
+
 const char *jobq_job_flow_id(const jobq_job *job)
 {
-    return index_of(job) >= 0 ? job->header.flow.id.p : NULL;
+    return is_in_flow(job) ? job->header.flow.id.p : NULL;
 }
 
 int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_out)
@@ -36,7 +52,7 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     jobq__error_clear();
     if (!job || !result_out)
         return jobq__error_set(JOBQ_EINVAL, "job and result_out must not be NULL");
-    if (index_of(job) < 0)
+    if (!is_in_flow(job))
         return jobq__error_set(JOBQ_EINVAL,
                                "job \"%s\" is not in a flow, so it cannot read results", job->id);
     rc = jobq__job_acquire_store(job, &access);
@@ -47,7 +63,7 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     rc = jobq__flow_read_result(&txn, job->header.flow.id, key, index_of(job), &job->scratch,
                                 result_out);
     jobq__txn_free(&txn);
-    return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+    return release_store(job, &access, rc);
 }
 
 static bool is_named(const jobq__pair *pair, const char *key)
@@ -55,6 +71,7 @@ static bool is_named(const jobq__pair *pair, const char *key)
     return jobq__slice_equal(pair->key, jobq__slice_text(key));
 }
 
+/* Copies the job's W3C trace context to a new member, unless the member has a trace already. */
 void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message)
 {
     for (size_t i = 0; i < message->context_count; i++)
@@ -67,12 +84,12 @@ void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message)
             jobq_message_add_context(message, pair->key.p, pair->key.n, pair->value.p,
                                      pair->value.n);
     }
-    jobq__error_clear();
+    jobq__error_clear(); /* a member whose context is full goes without the trace */
 }
 
-/* Records in the new member's context that it derives from this job, so that erasing a person's
- * jobs finds it (core/job/origin.h). It is no error if the member has an origin already, or no room
- * for one. */
+/* Records in the new member's context that `job` has added it. If `job` has a person's data, a
+ * request to erase that person's jobs then finds the member too (core/job/origin.h). Only a lack of
+ * memory is an error: a context that is full or has an origin already stays as it is. */
 static int set_origin(const jobq_job *job, jobq_message *message)
 {
     jobq__buf origin = {0};
@@ -87,10 +104,9 @@ static int set_origin(const jobq_job *job, jobq_message *message)
     return rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
 }
 
-/* Validates and encodes a new member, which inherits the trace and tags of `job`. The index 0 is a
- * placeholder, and the id is cleared, because the flow assigns both when it receives the member. */
-static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *message,
-                         jobq_push *push)
+/* Validates a new member and converts it to *push. It inherits the trace and tags of `job`. */
+static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_message *message,
+                          jobq_push *push)
 {
     const jobq__flow_link link = {.id = job->header.flow.id, .home = job->header.flow.home};
     int rc;
@@ -101,21 +117,40 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
     rc = set_origin(job, message);
     if (rc < 0)
         return rc;
+
+    /* With own_kind_wins, a member tagged "customer:43" does not also get "customer:42". */
     message->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
+
+    /* The flow assigns the real index and id later, when it receives the member. */
     rc = jobq__member_prepare(store, message, job->queue.p, job->max_result, link, /* index */ 0,
                               push);
     message->id[0] = '\0';
     return rc;
 }
 
-/* Sends as many members as fit into one write, starting at *position, which it advances. They go
- * through the event log of the job's own queue. The job's end is logged there too, so the flow
- * cannot finish before it has learned of them. */
-static int send_added(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
-                      size_t n, size_t *position)
+/* Adds an event to `list` that asks the job's flow to add the member `push`. */
+static void encode_add_event(const jobq_job *job, jobq_push *push, jobq__txn *txn,
+                             jobq__event_list *list)
 {
     jobq__flow_event event = {
         .type = JOBQ__FLOW_EVENT_ADD, .to = job->header.flow.home, .flow = job->header.flow.id};
+    jobq__buf *buffer = jobq__txn_encoder(txn);
+
+    jobq__encode_push(buffer, push);
+    event.data = jobq__txn_encoded(txn); /* a copy of the buffer */
+    jobq__flow_event_encode(&list->events, &event);
+    list->count++;
+}
+
+/* Sends the flow as many members as fit into one write, starting at messages[*position], and
+ * advances *position.
+ *
+ * The members are written to the event log of the job's own queue, where the job's end will be
+ * logged after them. Even if this job is the last unfinished member, the flow therefore learns of
+ * the new members before it could finish. */
+static int send_members(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
+                        size_t n, size_t *position)
+{
     jobq__event_list list = {0};
     jobq__txn txn;
     int rc;
@@ -123,12 +158,10 @@ static int send_added(const jobq_job *job, jobq__store *store, jobq_message *con
     jobq__txn_init(&txn, store, job->queue);
     for (; *position < n && !jobq__event_list_is_full(&list) && !txn.error; ++*position) {
         jobq_push push = {0};
+        const int prepare_rc = prepare_member(job, store, messages[*position], &push);
 
-        jobq__txn_fail(&txn, prepare_added(job, store, messages[*position], &push));
-        jobq__encode_push(jobq__txn_encoder(&txn), &push);
-        event.data = jobq__txn_encoded(&txn);
-        jobq__flow_event_encode(&list.events, &event);
-        list.count++;
+        jobq__txn_fail(&txn, prepare_rc); /* an error sets txn.error, so that the commit fails */
+        encode_add_event(job, &push, &txn, &list);
     }
     jobq__event_list_append(&list, &txn);
     rc = jobq__txn_commit(&txn);
@@ -142,7 +175,7 @@ static int check_can_add(const jobq_job *job, jobq_message *const *messages, siz
     jobq__error_clear();
     if (!job || (n > 0 && !messages))
         return jobq__error_set(JOBQ_EINVAL, "job and messages must not be NULL");
-    if (index_of(job) < 0 || index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX)
+    if (!is_in_flow(job) || is_callback(job))
         return jobq__error_set(
             JOBQ_EINVAL, "job \"%s\" is not a member of a flow, so it cannot add members", job->id);
     return 0;
@@ -156,9 +189,9 @@ static int add_members(const jobq_job *job, jobq__store *store, jobq_message *co
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = prepare_added(job, store, messages[i], &push);
+        rc = prepare_member(job, store, messages[i], &push);
     for (size_t position = 0; position < n && rc == 0;)
-        rc = send_added(job, store, messages, n, &position);
+        rc = send_members(job, store, messages, n, &position);
     return rc;
 }
 
@@ -173,7 +206,7 @@ int jobq_job_add_members(jobq_job *job, jobq_message *const *messages, size_t n)
     if (rc < 0)
         return rc;
     rc = add_members(job, access.store, messages, n);
-    return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+    return release_store(job, &access, rc);
 }
 
 /* Adds the members through `view`, a handle that writes within the application's transaction. */

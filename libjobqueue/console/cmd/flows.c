@@ -21,7 +21,7 @@
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t count)
+static void print_flows(jobq__cli *cli, const jobq_flow_status *list, size_t count)
 {
     jobq__table t;
 
@@ -40,6 +40,19 @@ static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t cou
         jobq__table_add(&t, jobq__cli_sanitize(cli, jobq_display_name(flow->name)));
     }
     jobq__table_end(&t);
+}
+
+static void write_flows_json(jobq__cli *cli, const jobq_flow_status *list, size_t count,
+                             const char *next)
+{
+    jobq__json_open(cli->json, "flows", '[');
+    for (size_t i = 0; i < count; i++) {
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_flow_fields(&list[i], JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
+    }
+    jobq__json_close(cli->json, ']');
+    jobq__json_string(cli->json, "next", next);
 }
 
 int jobq__cmd_flows(jobq__cli *cli)
@@ -61,18 +74,11 @@ int jobq__cmd_flows(jobq__cli *cli)
     if (count < 0)
         return jobq__cli_fail(cli);
     next = (size_t)count == limit ? list[count - 1].id : NULL;
-    jobq__json_open(cli->json, "flows", '[');
-    for (size_t i = 0; i < (size_t)count; i++) {
-        jobq__json_open(cli->json, NULL, '{');
-        jobq_flow_fields(&list[i], JOBQ__JSON_FIELDS(cli->json));
-        jobq__json_close(cli->json, '}');
-    }
-    jobq__json_close(cli->json, ']');
-    jobq__json_string(cli->json, "next", next);
+    write_flows_json(cli, list, (size_t)count, next);
     if (!jobq__cli_prints_text(cli))
         return JOBQ__EXIT_OK;
     if (count > 0)
-        print_table(cli, list, (size_t)count);
+        print_flows(cli, list, (size_t)count);
     else
         jobq__cli_notice(cli, "no flows");
     if (next)
@@ -99,19 +105,10 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
     jobq__table_end(&t);
 }
 
-/* Prints a page of members, and fails if it is empty. Only a full page can be followed by another,
- * whose cursor is the position of this page's last member. */
-static int print_page(jobq__cli *cli, const jobq_flow_members *members)
+static void write_members_json(jobq__cli *cli, const jobq_flow_members *members, const char *next)
 {
-    const jobq__cli_args *parsed = &cli->parsed;
-    const jobq_flow_member *last_of_full_page =
-        jobq_flow_members_get(members, (size_t)parsed->limit - 1);
-    const int code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
     const jobq_flow_member *member;
-    char next[24];
 
-    jobq__format(next, sizeof(next), "%" PRId64,
-                 last_of_full_page ? last_of_full_page->position : 0);
     jobq__json_open(cli->json, "members", '[');
     for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
         jobq__json_open(cli->json, NULL, '{');
@@ -119,15 +116,41 @@ static int print_page(jobq__cli *cli, const jobq_flow_members *members)
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
-    jobq__json_string(cli->json, "next", last_of_full_page ? next : NULL);
-    if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
-        print_members(cli, members);
-    else if (jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no members%s",
-                         parsed->filter.state || parsed->after ? " match" : "");
-    if (last_of_full_page && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
-    return code;
+    jobq__json_string(cli->json, "next", next);
+}
+
+/* Returns the value of --after for the next page, which is the position of this page's last member.
+ * Returns NULL if this page is not full, and is therefore the last. */
+static const char *format_next_cursor(const jobq_flow_members *members, size_t page_size,
+                                      char *buffer, size_t buffer_size)
+{
+    const jobq_flow_member *last = jobq_flow_members_get(members, page_size - 1);
+
+    if (!last)
+        return NULL;
+    jobq__format(buffer, buffer_size, "%" PRId64, last->position);
+    return buffer;
+}
+
+/* Prints a page of members. Like grep, the command fails if it has found nothing. */
+static int print_page(jobq__cli *cli, const jobq_flow_members *members)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool is_empty = jobq_flow_members_get(members, 0) == NULL;
+    const bool is_filtered = parsed->filter.state || parsed->after;
+    char buffer[24];
+    const char *next = format_next_cursor(members, (size_t)parsed->limit, buffer, sizeof(buffer));
+
+    write_members_json(cli, members, next);
+    if (jobq__cli_prints_text(cli)) {
+        if (is_empty)
+            jobq__cli_notice(cli, "no members%s", is_filtered ? " match" : "");
+        else
+            print_members(cli, members);
+        if (next)
+            jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+    }
+    return is_empty ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 int jobq__flow_list_members(jobq__cli *cli)
@@ -139,7 +162,7 @@ int jobq__flow_list_members(jobq__cli *cli)
     const char *id;
     int code, rc;
 
-    if (parsed->has_filter)
+    if (parsed->has_filter) /* any filter other than --state */
         return jobq__cli_usage(cli, "the members of a flow can be filtered only by --state");
     if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
         return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
@@ -153,7 +176,8 @@ int jobq__flow_list_members(jobq__cli *cli)
                                  &members);
     if (rc < 0) {
         code = jobq__cli_fail(cli);
-        /* Here JOBQ_EPAYLOAD means a damaged record, not invalid input. */
+        /* JOBQ_EPAYLOAD normally gets the exit code for invalid input. Here it means that a stored
+         * record is damaged, which is not the user's mistake. */
         return rc == JOBQ_EPAYLOAD ? JOBQ__EXIT_FAILED : code;
     }
     code = print_page(cli, members);

@@ -2,13 +2,15 @@
  *
  * Encodes and decodes a job's progress and result as a MessagePack list. It has three forms:
  *
- *     [percent, note, format, result, error]
- *     [percent, note, format, result, error, log]
- *     [percent, note, format, result, error, name, run_ms, description]
+ *     [percent, note, format, body, error]
+ *     [percent, note, format, body, error, log]
+ *     [percent, note, format, body, error, name, run_ms, description]
  *
- * The second is the progress of a running job that has logged something. The third is for a job of
- * a flow (a chain, batch or graph), whose result outlives it. The type of the sixth value tells
- * them apart: a log is binary, and a name is a string. result.h describes the fields.
+ * `percent` and `note` are the progress. `body` is the return value, encoded in `format`.
+ *
+ * The second form is for a running job that has logged something. The third is for a job of a flow
+ * (a chain, batch or graph), which keeps the result after the job is deleted. The type of the sixth
+ * value tells the two apart: a log is binary, and a name is a string.
  */
 #include "core/job/result.h"
 
@@ -16,7 +18,7 @@
 #include <jobqueue/payload.h>
 #include <string.h>
 
-enum { FIELD_COUNT = 5, FLOW_FIELD_COUNT = 8 };
+enum { FIELD_COUNT = 5, LOG_FIELD_COUNT = 6, FLOW_FIELD_COUNT = 8 };
 /* MessagePack type bytes. */
 enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, INT_64 = 0xd3, STR_32 = 0xdb };
 
@@ -59,7 +61,7 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
     if (result->name.p)
         field_count = FLOW_FIELD_COUNT;
     else if (result->log.p)
-        field_count++;
+        field_count = LOG_FIELD_COUNT;
 
     jobq__buf_reset(out);
     jobq__buf_addc(out, (char)(FIXARRAY | field_count));
@@ -113,8 +115,10 @@ static bool read_slice(jobq_reader *reader, jobq_kind kind, string_copier *strin
     return out->p != NULL;
 }
 
-/* Reads the remaining values, and ignores those that it does not know. */
-static bool read_appended(jobq_reader *reader, string_copier *strings, jobq__stored_result *out)
+/* Reads the values after `error`, which only the second and third forms have. Ignores unknown
+ * values. */
+static bool read_optional_fields(jobq_reader *reader, string_copier *strings,
+                                 jobq__stored_result *out)
 {
     enum { NAME_OR_LOG, RUN_MS, DESCRIPTION };
     jobq_token token;
@@ -132,46 +136,75 @@ static bool read_appended(jobq_reader *reader, string_copier *strings, jobq__sto
     return rc == 0;
 }
 
-static bool read_fields(jobq_reader *reader, string_copier *strings, jobq__stored_result *out)
+static bool read_list_header(jobq_reader *reader)
 {
     jobq_token token;
 
-    if (jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_LIST ||
-        token.as.count < FIELD_COUNT)
-        return false;
+    return jobq_reader_next(reader, &token) == 1 && token.kind == JOBQ_LIST &&
+           token.as.count >= FIELD_COUNT;
+}
+
+static bool read_percent(jobq_reader *reader, jobq__stored_result *out)
+{
+    jobq_token token;
+
     if (!read_kind_or_nil(reader, JOBQ_DOUBLE, &token))
         return false;
     out->has_percent = token.kind == JOBQ_DOUBLE;
     out->percent = out->has_percent ? token.as.number : 0;
-    if (!read_slice(reader, JOBQ_STR, strings, &out->note) ||
-        jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_INT ||
-        token.as.integer < JOBQ_FORMAT_MSGPACK || token.as.integer > JOBQ_FORMAT_JSON)
+    return true;
+}
+
+static bool read_format(jobq_reader *reader, jobq__stored_result *out)
+{
+    jobq_token token;
+
+    if (jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_INT)
+        return false;
+    if (token.as.integer < JOBQ_FORMAT_MSGPACK || token.as.integer > JOBQ_FORMAT_JSON)
         return false;
     out->format = (int)token.as.integer;
-    if (!read_slice(reader, JOBQ_BYTES, strings, &out->body) ||
-        !read_slice(reader, JOBQ_STR, strings, &out->error))
-        return false;
-    return read_appended(reader, strings, out);
+    return true;
+}
+
+static bool read_fields(jobq_reader *reader, string_copier *strings, jobq__stored_result *out)
+{
+    return read_list_header(reader) && read_percent(reader, out) &&
+           read_slice(reader, JOBQ_STR, strings, &out->note) && read_format(reader, out) &&
+           read_slice(reader, JOBQ_BYTES, strings, &out->body) &&
+           read_slice(reader, JOBQ_STR, strings, &out->error) &&
+           read_optional_fields(reader, strings, out);
+}
+
+/* A reader that has failed returns the same error from every further call. */
+static bool reader_ran_out_of_memory(jobq_reader *reader)
+{
+    jobq_token ignored = {0};
+
+    return jobq_reader_next(reader, &ignored) == JOBQ_ENOMEM;
 }
 
 int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
-    jobq_reader *reader = bytes.p ? jobq_reader_new() : NULL;
-    string_copier strings = {.arena = arena, .is_out_of_memory = bytes.p && !reader};
+    string_copier strings = {.arena = arena};
     jobq__stored_result result = {0};
-    bool ok;
+    jobq_reader *reader;
+    int rc = 0;
 
-    if (reader)
-        jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    ok = reader && read_fields(reader, &strings, &result);
-    /* A reader that has failed returns the same error again, which tells whether memory ran out. */
-    if (reader && !ok)
-        strings.is_out_of_memory |= jobq_reader_next(reader, &(jobq_token){0}) == JOBQ_ENOMEM;
-    jobq_reader_free(reader);
-    *out = ok ? result : (jobq__stored_result){0};
-    if (strings.is_out_of_memory)
+    *out = (jobq__stored_result){0};
+    if (!bytes.p)
+        return JOBQ_EPAYLOAD;
+    reader = jobq_reader_new();
+    if (!reader)
         return JOBQ_ENOMEM;
-    return ok ? 0 : JOBQ_EPAYLOAD;
+
+    jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    if (read_fields(reader, &strings, &result))
+        *out = result;
+    else
+        rc = reader_ran_out_of_memory(reader) ? JOBQ_ENOMEM : JOBQ_EPAYLOAD;
+    jobq_reader_free(reader);
+    return strings.is_out_of_memory ? JOBQ_ENOMEM : rc;
 }
 
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)

@@ -2,7 +2,11 @@
  *
  * Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
  * lease has expired ready again (rescue), and deletes jobs whose retention has ended. Locked rows
- * are left for the next call. If nothing is due, nothing is written.
+ * are left for the next call. If nothing is due, nothing is written. `seq` is a job's primary key.
+ *
+ * The journal is a table of job events, from which the library applies limits and advances batches
+ * and chains. Maintenance writes to it when a job that limits apply to becomes due, and when a dead
+ * job of a batch or chain is deleted.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -10,40 +14,42 @@
 #include "util/clock.h"
 
 enum { RETRY_DELAY_MS = 50 }; /* when all due rows are locked */
-/* An ownerless job is reserved by a worker whose record no longer exists. */
 enum { REPAIR_EVERY_US = 5000000, MAX_OWNERLESS_JOBS = 100 };
 enum { MAX_CHANGES = 2 };
 
 /* One transaction that locks due rows and applies one or two changes to them. */
 typedef struct {
-    const char *lock; /* returns each row's primary key, and whether to pass it to `journal` */
-    const char *changes[MAX_CHANGES]; /* these get the keys, the time and the number of keys */
-    bool changes_jobs;                /* whether the rows count towards jobq_maintenance.handled */
-    /* Reports the change in the journal, the table of job events that limits, batches and chains
-     * read. May be NULL. */
+    /* Takes the time and a limit. Returns each row's primary key, and whether the row needs a
+     * journal entry. */
+    const char *lock_sql;
+    /* Each takes the locked keys, the time and the number of keys. */
+    const char *change_sql[MAX_CHANGES];
+    bool changes_jobs; /* whether the rows count towards the call's limit of jobs */
+    /* Writes the journal entries. May be NULL. */
     int (*journal)(mysql_store *store, const int64_t *seqs, size_t count);
 } maintenance_step;
 
 static const maintenance_step promote_due = {
-    .lock = SQL_DUE_JOBS_LOCK,
-    .changes = {SQL_DUE_JOBS_PROMOTE},
+    .lock_sql = SQL_DUE_JOBS_LOCK,
+    .change_sql = {SQL_DUE_JOBS_PROMOTE},
     .changes_jobs = true,
     .journal = jobq__mysql_journal_promotions,
 };
 static const maintenance_step purge_done = {
-    .lock = SQL_EXPIRED_DONE_LOCK,
-    .changes = {SQL_JOBS_DELETE},
+    .lock_sql = SQL_EXPIRED_DONE_LOCK,
+    .change_sql = {SQL_JOBS_DELETE},
     .changes_jobs = true,
 };
+/* A dead job's expiry time is a row of a separate table, which is deleted along with the job. */
 static const maintenance_step purge_dead = {
-    .lock = SQL_EXPIRIES_LOCK,
-    .changes = {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE},
+    .lock_sql = SQL_EXPIRIES_LOCK,
+    .change_sql = {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE},
     .changes_jobs = true,
     .journal = jobq__mysql_journal_expiries,
 };
 static const maintenance_step purge_workers = {
-    .lock = SQL_OLD_WORKERS_LOCK,
-    .changes = {SQL_OLD_WORKERS_DELETE},
+    .lock_sql = SQL_OLD_WORKERS_LOCK,
+    .change_sql = {SQL_OLD_WORKERS_DELETE},
 };
 
 static size_t remaining_limit(const jobq_maintenance *params)
@@ -51,25 +57,25 @@ static size_t remaining_limit(const jobq_maintenance *params)
     return (params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH) - params->handled;
 }
 
-/* Locks up to `limit` due rows, stores their primary keys in `keys`, and reports their coming
- * change. Returns the number of rows, or an error. */
+/* Locks up to `limit` due rows, stores their primary keys in `keys`, and writes their journal
+ * entries. Returns the number of rows, or an error. */
 static int lock_and_journal_rows(mysql_store *store, const maintenance_step *step, int64_t now_ms,
                                  size_t limit, int64_t *keys)
 {
     enum { KEY, USES_JOURNAL };
-    int64_t to_report[MYSQL_MAX_BATCH];
-    size_t count = 0, report_count = 0;
+    int64_t to_journal[MYSQL_MAX_BATCH];
+    size_t count = 0, journal_count = 0;
     jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, step->lock, ARGS(int_arg(now_ms), int_arg((int64_t)limit)),
-                                &rows);
+    int rc = jobq__mysql_select(store, step->lock_sql,
+                                ARGS(int_arg(now_ms), int_arg((int64_t)limit)), &rows);
 
     for (; rc == 0 && count < limit && rows->next(rows); count++) {
         keys[count] = rows->integer(rows, KEY);
         if (rows->integer(rows, USES_JOURNAL))
-            to_report[report_count++] = keys[count];
+            to_journal[journal_count++] = keys[count];
     }
-    if (rc == 0 && report_count && step->journal)
-        rc = step->journal(store, to_report, report_count);
+    if (rc == 0 && journal_count && step->journal)
+        rc = step->journal(store, to_journal, journal_count);
     return rc ? rc : (int)count;
 }
 
@@ -88,8 +94,8 @@ static int run_step(mysql_store *store, jobq_maintenance *params, const maintena
     count = lock_and_journal_rows(store, step, params->now_ms, limit, keys);
     if (count < 0)
         return count;
-    for (int i = 0; i < MAX_CHANGES && step->changes[i] && count > 0 && rc == 0; i++)
-        rc = jobq__mysql_run(store, step->changes[i],
+    for (int i = 0; i < MAX_CHANGES && step->change_sql[i] && count > 0 && rc == 0; i++)
+        rc = jobq__mysql_run(store, step->change_sql[i],
                              ARGS(int_list_arg(keys, (size_t)count), now, int_arg(count)));
     rc = rc ? rc : jobq__mysql_commit(store);
     if (rc == 0 && step->changes_jobs)
@@ -105,13 +111,32 @@ typedef struct {
     jobq_slice crash_entry; /* the history entry for its crashed jobs; absent = none */
 } expired_worker;
 
+/* Builds the entry that records a crash in a job's history of attempts. The caller has encoded all
+ * of it except the worker's id, which goes in the middle. Returns a NULL slice if out of memory. */
+static jobq_slice build_crash_entry(mysql_store *store, const jobq_maintenance *params,
+                                    jobq_slice worker_id)
+{
+    jobq__buf entry = {0};
+    jobq_slice copy = {0};
+
+    jobq__buf_add(&entry, params->crash_entry_head.p, params->crash_entry_head.n);
+    jobq__buf_addc(&entry, (char)worker_id.n);
+    jobq__buf_add(&entry, worker_id.p, worker_id.n);
+    jobq__buf_add(&entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
+    if (!entry.failed)
+        copy = jobq_batch_copy(&store->scratch, entry.p, entry.n);
+    jobq__buf_free(&entry);
+    return copy;
+}
+
 /* Locks the worker's record and fills in the rest of `worker`. Returns 1, 0 if the record is locked
- * elsewhere or no longer expired, or an error. */
-static int lock_worker(mysql_store *store, const jobq_maintenance *params, expired_worker *worker)
+ * elsewhere or no longer expired, or an error. The query needs the server's start time because
+ * after a restart, every worker gets one lease period to reconnect. */
+static int lock_and_read_worker(mysql_store *store, const jobq_maintenance *params,
+                                expired_worker *worker)
 {
     enum { RUNNING, ID };
     jobq__sql_rows *row;
-    jobq__buf entry = {0};
     jobq_slice id;
     const int rc =
         jobq__mysql_select_row(store, SQL_EXPIRED_WORKER_LOCK,
@@ -122,16 +147,9 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *params, expir
     if (!row->copy(row, RUNNING, &store->scratch, &worker->running) ||
         !row->copy(row, ID, &store->scratch, &id))
         return jobq__error_nomem();
-    /* The history entry is the caller's template with the length-prefixed worker id inserted. */
-    if (!params->crash_entry_head.p)
+    if (!params->crash_entry_head.p) /* the caller wants no history entries */
         return 1;
-    jobq__buf_add(&entry, params->crash_entry_head.p, params->crash_entry_head.n);
-    jobq__buf_addc(&entry, (char)id.n);
-    jobq__buf_add(&entry, id.p, id.n);
-    jobq__buf_add(&entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
-    if (!entry.failed)
-        worker->crash_entry = jobq_batch_copy(&store->scratch, entry.p, entry.n);
-    jobq__buf_free(&entry);
+    worker->crash_entry = build_crash_entry(store, params, id);
     return worker->crash_entry.p ? 1 : jobq__error_nomem();
 }
 
@@ -147,8 +165,9 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
 }
 
 /* Makes an expired worker's jobs ready again. A job that the worker had reported as running counts
- * as a crash. Any other job counts as a stall, which uses up no attempt. However, stalls_per_crash
- * consecutive stalls count as one crash. Returns the number of jobs. */
+ * as a crash. Any other job counts as a "stall", which uses up no attempt. A job might kill every
+ * worker before the start is reported, so stalls_per_crash consecutive stalls count as one crash.
+ * Returns the number of jobs, or an error. */
 static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
                        const expired_worker *worker)
 {
@@ -157,16 +176,19 @@ static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
     int64_t stalled[MYSQL_MAX_BATCH];
     size_t stalled_count = 0;
     jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, SQL_WORKER_JOBS_LOCK, ARGS(key, limit), &rows), count = 0;
+    int rc = jobq__mysql_select(store, SQL_WORKER_JOBS_LOCK, ARGS(key, limit), &rows);
+    int count = 0;
 
     for (; rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows); count++) {
         const int64_t seq = rows->integer(rows, SEQ);
         const int64_t stalls = saturating_increment(rows->integer(rows, STALLS));
         const bool stalled_too_often =
             params->stalls_per_crash > 0 && stalls >= params->stalls_per_crash;
+        const bool has_crashed =
+            was_running(worker, seq, rows->integer(rows, NONCE)) || stalled_too_often;
         jobq_slice history;
 
-        if (!was_running(worker, seq, rows->integer(rows, NONCE)) && !stalled_too_often) {
+        if (!has_crashed) {
             stalled[stalled_count++] = seq;
             continue;
         }
@@ -178,6 +200,7 @@ static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
     if (rc == 0 && stalled_count)
         rc = jobq__mysql_run(store, SQL_STALLED_JOBS_RESCUE,
                              ARGS(int_list_arg(stalled, stalled_count)));
+    /* If the worker is alive after all, the flag tells it that it has lost its jobs. */
     if (rc == 0 && count)
         rc = jobq__mysql_run(store, SQL_WORKER_FLAG_RESCUED, ARGS(key));
     return rc ? rc : count;
@@ -190,7 +213,7 @@ static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t k
 
     if (rc < 0)
         return rc;
-    locked = lock_worker(store, params, &worker);
+    locked = lock_and_read_worker(store, params, &worker);
     if (locked < 0)
         return locked;
     count = locked ? rescue_jobs(store, params, &worker) : 0;
@@ -203,23 +226,33 @@ static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t k
     return rc;
 }
 
-/* Rescues the jobs of each expired worker, and then deletes the records of long-expired workers. */
-static int rescue_and_purge_workers(mysql_store *store, jobq_maintenance *params)
+/* Rescues the jobs of each expired worker, in the order of the workers' keys. */
+static int rescue_expired_workers(mysql_store *store, jobq_maintenance *params)
 {
-    int64_t key = 0;
+    int64_t previous_key = 0;
     int rc = 0;
 
     while (rc == 0 && remaining_limit(params) > 0) {
-        rc = jobq__mysql_select_ints(store, SQL_EXPIRED_WORKER_NEXT,
-                                     ARGS(int_arg(store->server_start_ms), int_arg(key)), &key, 1);
-        if (rc <= 0)
-            break;
+        int64_t key = 0;
+        const int found = jobq__mysql_select_ints(
+            store, SQL_EXPIRED_WORKER_NEXT,
+            ARGS(int_arg(store->server_start_ms), int_arg(previous_key)), &key, 1);
+
+        if (found <= 0)
+            return found;
         rc = rescue_worker(store, params, key);
+        previous_key = key;
     }
-    if (rc == 0)
-        rc = jobq__mysql_select_row(store, SQL_OLD_WORKER_EXISTS, ARGS(int_arg(params->now_ms)),
-                                    NULL);
-    return rc > 0 ? run_step(store, params, &purge_workers) : rc;
+    return rc;
+}
+
+/* Deletes the records of long-expired workers. Starts a transaction only if there are any. */
+static int purge_old_workers(mysql_store *store, jobq_maintenance *params)
+{
+    const int found =
+        jobq__mysql_select_row(store, SQL_OLD_WORKER_EXISTS, ARGS(int_arg(params->now_ms)), NULL);
+
+    return found > 0 ? run_step(store, params, &purge_workers) : found;
 }
 
 /* ---- running the steps ----------------------------------------------------------------------- */
@@ -228,7 +261,8 @@ static int rescue_and_purge_workers(mysql_store *store, jobq_maintenance *params
 static int read_next_due(mysql_store *store, jobq_maintenance *params)
 {
     mysql_status status;
-    /* The query ignores the lease of the given worker. With an empty id, it covers all workers. */
+    /* Workers run the same query, and pass their id to leave out their own lease. The empty id
+     * leaves out no lease. */
     const int rc = jobq__mysql_read_status(store, &(jobq_exchange){.worker = {"", 0}},
                                            /* check_ready */ false, &status);
 
@@ -255,17 +289,21 @@ static int maintain(mysql_store *store, void *context)
     if (rc < 0 || !is_due(params))
         return rc;
     rc = run_step(store, params, &promote_due);
-    if (rc == 0 && params->allow_rescue)
-        rc = rescue_and_purge_workers(store, params);
+    if (rc == 0 && params->allow_rescue) {
+        rc = rescue_expired_workers(store, params);
+        rc = rc ? rc : purge_old_workers(store, params);
+    }
     rc = rc ? rc : run_step(store, params, &purge_done);
     rc = rc ? rc : run_step(store, params, &purge_dead);
     params->more = remaining_limit(params) == 0;
     rc = rc ? rc : read_next_due(store, params);
+    /* Rows that are due but could not be handled are locked. Avoid a busy loop on them. */
     if (rc == 0 && params->handled == 0 && is_due(params))
         params->next_due_ms = params->now_ms + RETRY_DELAY_MS;
     return rc;
 }
 
+/* An ownerless job is reserved by a worker whose record no longer exists. */
 static int rescue_ownerless_jobs(mysql_store *store, void *context)
 {
     jobq_maintenance *params = context;
@@ -282,6 +320,18 @@ static int rescue_ownerless_jobs(mysql_store *store, void *context)
     return rc;
 }
 
+/* Frees jobs that would wait forever, for example after someone has deleted rows by hand:
+ * - a "successor", which waits for another job to release its unique key, if that job is gone;
+ * - an ownerless job, which has no lease that could expire.
+ * Neither has a due time, so this runs periodically. After an error, the next run tries again. */
+static void repair_stuck_jobs(mysql_store *store, jobq_maintenance *params)
+{
+    jobq__mysql_repair_successors(store);
+    if (params->allow_rescue)
+        jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, rescue_ownerless_jobs, params);
+    jobq__error_clear();
+}
+
 int jobq__mysql_maintain(void *handle, jobq_maintenance *params)
 {
     mysql_store *store = handle;
@@ -291,13 +341,7 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *params)
     rc = jobq__mysql_run_operation(store, MYSQL_NEEDS_SERVER_START, maintain, params);
     if (rc < 0 || jobq__clock_mono_us() - store->last_repair_us <= REPAIR_EVERY_US)
         return rc;
-    /* Ownerless jobs, and jobs that wait for a unique key that nobody owns, have no due time to
-     * trigger maintenance. They are therefore looked for periodically. Errors are ignored because
-     * the repair is repeated. */
-    jobq__mysql_repair_successors(store);
-    if (params->allow_rescue)
-        jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, rescue_ownerless_jobs, params);
-    jobq__error_clear();
+    repair_stuck_jobs(store, params);
     store->last_repair_us = jobq__clock_mono_us();
     return 0;
 }

@@ -7,19 +7,16 @@
  * intervals.
  *
  * The check also registers the connection in the table `listener`. Pushes notify only queues that
- * have listeners, so they cost no NOTIFY while all workers are busy. A push that started before the
- * registration notifies no one, so two more checks follow shortly after it. A client that waits for
- * a job registers as if for a queue named JOB_PREFIX plus the job's id.
+ * have listeners, so they cost no NOTIFY while all workers are busy. A push that starts before the
+ * registration and commits after the check would go unnoticed, so two more checks follow shortly.
+ * A client that waits for a job registers as if for a queue named JOB_PREFIX plus the job's id.
  *
- * Terms:
- * - exchange: the call between two waits that acknowledges finished jobs and reserves new ones. It
- *   removes the registration once the worker has been busy for a second.
- * - round: a run of the code that applies a queue's limits and advances its flows. It needs a
- *   worker just as a job does.
- * - watch: the list of queues of a worker that has many. It is registered once for many waits, and
- *   one query finds those of its queues that have work.
- * - control version: a counter of pauses, restarts and cancel requests.
- * - mark: the position at which an index scan starts, to skip deleted rows (scan_start.c).
+ * Between two waits, a worker makes an "exchange", the call that acknowledges finished jobs and
+ * reserves new ones. The exchange removes the registration once the worker has been busy for a
+ * second.
+ *
+ * A pause, restart or cancel request increments the store's "control version", which also ends a
+ * worker's wait.
  */
 #include <jobqueue/sys/array.h>
 #include <poll.h>
@@ -37,7 +34,7 @@ enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
 enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notification */
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
-    WATCH_TTL_MS = 600000,            /* likewise for the queues of a watch */
+    WATCH_TTL_MS = 600000,            /* likewise for a watch (see below) */
     RENEW_MARGIN_US = 35000000,       /* renew a registration that expires within this time */
     MAX_CHECK_INTERVAL_US = 30000000, /* maximum interval between checks */
     EMPTY_VALID_US = 20000000,        /* how long an exchange's "empty" result is trusted */
@@ -50,14 +47,19 @@ enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 
 typedef struct {
     const jobq_wait *params;
-    int64_t hash;          /* of the queues and the job, to tell if they are registered */
+    int64_t listener_hash; /* of the queues and the job, to tell if they are registered */
     int64_t end_us;        /* when the wait times out; INT64_MAX = never */
-    int64_t due_us;        /* when the next delayed job or round is due */
+    int64_t due_us;        /* when the next work, such as a delayed job, is due */
     int64_t next_check_us; /* time of the next scheduled check */
     int recheck_index;     /* index into recheck_us; RECHECKS when finished */
     int64_t poll_ms;       /* polling backoff state */
-    char job[131];         /* JOB_PREFIX and the awaited job's id, "" = none */
+    char job_key[131];     /* JOB_PREFIX and the awaited job's id, "" = none */
 } wait_state;
+
+static bool awaits_job(const wait_state *state)
+{
+    return state->job_key[0] != '\0';
+}
 
 /* Converts a due time on the server's clock to the monotonic clock. INT64_MAX means never. */
 static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
@@ -69,17 +71,18 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
-/* Remembers two facts about an exchange for the next wait:
- * - Whether it reserved nothing although the last check had found work (see end_wait_with_jobs).
- * - Whether it left the queues empty while this connection was registered (see
- *   can_skip_first_check). */
+/* Called after an exchange that has reserved `reserved` jobs. */
 void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
                                    size_t reserved, int64_t next_delayed_ms)
 {
+    /* For end_wait_with_jobs(): a check saw a ready job, but could the exchange reserve it? */
     if (reserved > 0)
         store->locked_backoff_ms = 0;
     store->ready_job_seems_locked = store->check_found_job && reserved == 0;
     store->check_found_job = false;
+
+    /* For can_skip_first_check(): if the exchange has emptied the queues while this connection was
+     * registered, they stay empty until a notification arrives or a delayed job is due. */
     store->found_empty_us = 0;
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
@@ -90,6 +93,9 @@ void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exch
 }
 
 /* ---- watches --------------------------------------------------------------------------------- */
+
+/* A worker with very many queues passes them as a "watch" (driver/watch.h). The list is registered
+ * once for many waits, and one query finds the queues that have work. */
 
 static bool must_register_watch(const pgsql_store *store, const jobq_watch *watch)
 {
@@ -160,17 +166,20 @@ static void set_timer(wait_state *state, int64_t due_us)
 
 static bool must_register(const pgsql_store *store, const wait_state *state)
 {
-    return store->listening && (state->params->queue_count > 0 || state->job[0]) &&
-           (store->listener_expires_us - jobq__clock_mono_us() < RENEW_MARGIN_US ||
-            store->listener_hash != state->hash);
+    const bool awaits_anything = state->params->queue_count > 0 || awaits_job(state);
+
+    if (!store->listening || !awaits_anything)
+        return false;
+    return store->listener_expires_us - jobq__clock_mono_us() < RENEW_MARGIN_US ||
+           store->listener_hash != state->listener_hash;
 }
 
-static void mark_registered(pgsql_store *store, const wait_state *state)
+static void record_registration(pgsql_store *store, const wait_state *state)
 {
-    bool is_new = store->listener_expires_us == 0 || store->listener_hash != state->hash;
+    bool is_new = store->listener_expires_us == 0 || store->listener_hash != state->listener_hash;
 
     store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
-    store->listener_hash = state->hash;
+    store->listener_hash = state->listener_hash;
     if (is_new)
         store->registered_us = jobq__clock_mono_us();
 }
@@ -188,7 +197,7 @@ static int check_job(pgsql_store *store, const wait_state *state)
     int64_t has_ended = false;
     int rc;
 
-    if (!state->job[0])
+    if (!awaits_job(state))
         return 0;
     jobq__pgsql_add_text(&args, state->params->job);
     rc = jobq__pgsql_run_integers(store, SQL_HAS_ENDED, &args, PG_SAFE_TO_RETRY, &has_ended, 1);
@@ -197,16 +206,18 @@ static int check_job(pgsql_store *store, const wait_state *state)
 
 /* The result of the stored function poll(). */
 enum {
-    POLL_NOW,
-    POLL_READY,
-    POLL_NEXT_DELAYED,
-    POLL_ELAPSED_US,
+    POLL_NOW,          /* the server's time in ms */
+    POLL_READY,        /* whether a job is ready */
+    POLL_NEXT_DELAYED, /* when the next delayed job is due; 0 = never */
+    POLL_ELAPSED_US,   /* how long the query took */
     POLL_CONTROL_VERSION,
-    POLL_ROUND_AT,
+    POLL_COORDINATE_AT, /* when a worker must next apply limits or advance batches; 0 = never */
     POLL_COLUMNS
 };
 
-/* Calls the stored function poll(), which also registers this connection if that is necessary. */
+/* Calls the stored function poll(), which also registers this connection if that is necessary.
+ * The "marks" are only an optimization: they tell the index scans of ready and delayed jobs where
+ * to start, in order to skip deleted rows (scan_start.c). */
 static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_mark,
                      int64_t row[POLL_COLUMNS])
 {
@@ -215,11 +226,11 @@ static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_ma
     int rc;
 
     jobq__pgsql_restart_deadline(store);
-    jobq__pgsql_add_array(&args, PG_TEXT, state->params->queue_count + (state->job[0] != 0));
+    jobq__pgsql_add_array(&args, PG_TEXT, state->params->queue_count + (awaits_job(state) ? 1 : 0));
     for (size_t i = 0; i < state->params->queue_count; i++)
         jobq__pgsql_append_slice(&args, state->params->queues[i]);
-    if (state->job[0])
-        jobq__pgsql_append_slice(&args, jobq__slice_text(state->job));
+    if (awaits_job(state))
+        jobq__pgsql_append_slice(&args, jobq__slice_text(state->job_key));
     jobq__pgsql_add_marks(store, &args, state->params->queues, state->params->queue_count);
     jobq__pgsql_add_optional_int(&args, registering, store->listener_key);
     jobq__pgsql_add_int(&args, REGISTRATION_TTL_MS);
@@ -228,8 +239,19 @@ static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_ma
     if (rc < 0)
         return rc;
     if (registering)
-        mark_registered(store, state);
+        record_registration(store, state);
     return 0;
+}
+
+/* Returns the server's time at which a worker is next needed, or 0 for never. */
+static int64_t next_due_ms(const jobq_wait *params, const int64_t row[POLL_COLUMNS])
+{
+    const int64_t delayed_ms = params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
+    const int64_t coordinate_ms = row[POLL_COORDINATE_AT];
+
+    if (coordinate_ms > 0 && (delayed_ms == 0 || coordinate_ms < delayed_ms))
+        return coordinate_ms;
+    return delayed_ms;
 }
 
 /* Queries the store for work, and sets the timer for work that is due later. Returns
@@ -238,27 +260,26 @@ static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_ma
 static int check_store(pgsql_store *store, wait_state *state)
 {
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
+    jobq_watch *watch = state->params->watch;
     int64_t row[POLL_COLUMNS], due_ms;
     int rc = call_poll(store, state, due_mark, row);
 
-    rc = rc ? rc : refresh_watch(store, state->params->watch);
+    rc = rc ? rc : refresh_watch(store, watch);
     if (rc < 0)
         return rc;
-    if (state->params->watch && state->params->watch->is_due)
-        row[POLL_READY] = true;
 
-    due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
-    /* A worker is also needed when one of the queues needs a round of the coordinator. */
-    if (row[POLL_ROUND_AT] > 0 && (due_ms == 0 || row[POLL_ROUND_AT] < due_ms))
-        due_ms = row[POLL_ROUND_AT];
+    due_ms = next_due_ms(state->params, row);
     set_timer(state, to_monotonic_us(due_ms, row[POLL_NOW]));
     jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                              row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
-    if (row[POLL_READY] || (due_ms > 0 && due_ms <= row[POLL_NOW]))
+    if (row[POLL_READY] || (watch && watch->is_due))
+        return JOBQ_WAIT_JOBS;
+    if (due_ms > 0 && due_ms <= row[POLL_NOW])
         return JOBQ_WAIT_JOBS;
 
-    /* No job is ready, so other workers have taken those that pending notifications announced. */
+    /* Any job that a wakeup announced has gone to another worker, so cancel the wakeup timers (see
+     * drain_notifications). */
     store->wakeup_count = 0;
     return has_control_changed(store, state->params) ? JOBQ_WAIT_CONTROL : check_job(store, state);
 }
@@ -299,7 +320,7 @@ static bool is_awaited(const wait_state *state, const char *payload)
     const jobq_wait *params = state->params;
 
     if (payload[0] == JOB_PREFIX)
-        return strcmp(state->job, payload) == 0;
+        return strcmp(state->job_key, payload) == 0;
     if (params->watch)
         return jobq__watch_find(params->watch, jobq__slice_text(payload)) < params->watch->count;
     for (size_t i = 0; i < params->queue_count; i++)
@@ -309,12 +330,18 @@ static bool is_awaited(const wait_state *state, const char *payload)
 }
 
 typedef struct {
-    bool ready, due_earlier, control_changed;
+    bool ready;       /* a job is ready, or the awaited job has ended */
+    bool due_earlier; /* a new delayed job may be due before the timer */
+    bool control_changed;
 } notifications;
 
 /* Consumes the notifications that libpq has received, and returns what they mean for this wait. A
- * payload's first character is its type. A wakeup asks one chosen worker to fetch. The others start
- * a timer, and step in unless an acknowledgement cancels it (wakeup.c). */
+ * payload's first character is its type.
+ *
+ * A "wakeup" keeps all idle workers from fetching the same job. Every worker starts a timer for it,
+ * which expires at once only for the worker that the wakeup names. That worker's fetch sends an
+ * acknowledgement, which cancels the other timers. If that worker is dead, the next timer expires
+ * and another worker fetches the job (wakeup.c). */
 static notifications drain_notifications(pgsql_store *store, const wait_state *state)
 {
     notifications seen = {false, false, false};
@@ -363,7 +390,7 @@ static void schedule_check(const pgsql_store *store, wait_state *state)
     } else if (state->recheck_index < RECHECKS) {
         state->next_check_us = store->registered_us + recheck_us[state->recheck_index++];
     } else {
-        state->next_check_us = now_us + (state->job[0] ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
+        state->next_check_us = now_us + (awaits_job(state) ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
     }
 }
 
@@ -422,11 +449,12 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
-/* Returns whether the last exchange covered the queues of this wait. A worker with a watch fetches
- * from all queues that have work, so any list except the empty one counts. The internal queues for
+/* Returns whether the last exchange covered the queues of this wait. The internal queues for
  * `failed` callbacks are ignored, because only some exchanges include them. */
 static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
 {
+    /* With a watch, an exchange lists just the queues that have work, so the lists cannot be
+     * compared. It is enough that the exchange's list was not empty. */
     if (params->watch)
         return store->empty_hash != jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);
     return store->empty_hash ==
@@ -446,74 +474,98 @@ static bool can_skip_first_check(const pgsql_store *store, const wait_state *sta
                                 now_us - store->found_empty_us <= EMPTY_VALID_US &&
                                 now_us < store->empty_due_us;
 
-    if (state->job[0] || has_control_changed(store, state->params))
+    if (awaits_job(state) || has_control_changed(store, state->params))
         return false;
     if (!is_registered || registered_recently)
         return false;
     return is_still_empty && were_queues_fetched(store, state->params);
 }
 
-static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
-                                   [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
-                                   [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
-                                   [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
+/* Converts a result of sleep_once() that ends the wait to a JOBQ_WAIT_* value or an error. */
+static int to_wait_result(int sleep_result)
+{
+    static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
+                                       [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
+                                       [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
+                                       [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
 
-/* Ends the wait after a check has found a ready job. If the previous wait ended the same way and
- * the exchange after it reserved nothing, another transaction has locked the job. In that case this
- * function sleeps first, to avoid a busy loop. */
+    return sleep_result < 0 ? sleep_result : wait_results[sleep_result];
+}
+
+/* Sleeps for a growing interval, without checks, which would only find the locked job again.
+ * Returns a JOBQ_WAIT_* value or an error. */
+static int back_off_from_locked_job(pgsql_store *store, wait_state *state)
+{
+    const int64_t backoff_ms =
+        jobq__poll_backoff(&store->locked_backoff_ms, max_poll_interval_ms(state->params));
+    int sleep_result;
+
+    store->wakeup_count = 0; /* cancels the wakeup timers */
+    state->due_us = jobq__clock_mono_us() + backoff_ms * 1000;
+    state->next_check_us = INT64_MAX;
+    if (state->params->watch)
+        state->params->watch->is_due = false; /* the check's result will be out of date */
+    do
+        sleep_result = sleep_once(store, state);
+    while (sleep_result == SLEEP_AGAIN || sleep_result == SLEEP_CHECK);
+    return to_wait_result(sleep_result);
+}
+
+/* Ends the wait after a check has found a ready job. If another transaction has locked that job,
+ * every check finds it and every exchange skips it. To avoid a busy loop, the wait backs off once
+ * an exchange has reserved nothing after such a check. */
 static int end_wait_with_jobs(pgsql_store *store, wait_state *state)
 {
-    int rc = SLEEP_JOBS;
-
+    /* A job that stays locked must not hide a pause or restart. */
     if (store->ready_job_seems_locked && has_control_changed(store, state->params))
         return JOBQ_WAIT_CONTROL;
     store->check_found_job = true;
-    if (store->ready_job_seems_locked) {
-        store->wakeup_count = 0;
-        state->due_us =
-            jobq__clock_mono_us() +
-            jobq__poll_backoff(&store->locked_backoff_ms, max_poll_interval_ms(state->params)) *
-                1000;
-        state->next_check_us = INT64_MAX;
-        if (state->params->watch)
-            state->params->watch->is_due = false; /* unknown after the sleep */
-        do
-            rc = sleep_once(store, state);
-        while (rc == SLEEP_AGAIN || rc == SLEEP_CHECK);
-    }
-    return rc < 0 ? rc : wait_results[rc];
+    return store->ready_job_seems_locked ? back_off_from_locked_job(store, state) : JOBQ_WAIT_JOBS;
+}
+
+/* Consumes the notifications that arrived before this wait. Returns whether any needs a check. */
+static bool drain_earlier_notifications(pgsql_store *store, const wait_state *state)
+{
+    const notifications seen = drain_notifications(store, state);
+
+    return seen.ready || seen.due_earlier || seen.control_changed ||
+           jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us();
 }
 
 /* Returns a JOBQ_WAIT_* value or an error. */
 static int wait_loop(pgsql_store *store, wait_state *state)
 {
-    bool skip_check = can_skip_first_check(store, state);
+    const bool was_notified = drain_earlier_notifications(store, state);
+    int check_result = 0;
 
-    if (skip_check)
+    if (!was_notified && can_skip_first_check(store, state))
         set_timer(state, store->empty_due_us);
-    for (;;) {
-        int rc = skip_check ? 0 : check_store(store, state);
+    else
+        check_result = check_store(store, state);
 
-        skip_check = false;
-        if (rc != 0)
-            return rc == JOBQ_WAIT_JOBS ? end_wait_with_jobs(store, state) : rc;
+    while (check_result == 0) {
+        int sleep_result;
+
         store->ready_job_seems_locked = false;
         schedule_check(store, state);
         do
-            rc = sleep_once(store, state);
-        while (rc == SLEEP_AGAIN);
-        if (rc != SLEEP_CHECK && rc != SLEEP_CONTROL)
-            return rc < 0 ? rc : wait_results[rc];
+            sleep_result = sleep_once(store, state);
+        while (sleep_result == SLEEP_AGAIN);
+        /* After SLEEP_CONTROL, the check reads the new control version. */
+        if (sleep_result != SLEEP_CHECK && sleep_result != SLEEP_CONTROL)
+            return to_wait_result(sleep_result);
+        check_result = check_store(store, state);
     }
+    return check_result == JOBQ_WAIT_JOBS ? end_wait_with_jobs(store, state) : check_result;
 }
 
 static void set_awaited_job(wait_state *state)
 {
     const jobq_slice id = state->params->job;
 
-    if (id.p && id.n > 0 && id.n < sizeof(state->job) - 1) {
-        state->job[0] = JOB_PREFIX;
-        memcpy(state->job + 1, id.p, id.n);
+    if (id.p && id.n > 0 && id.n < sizeof(state->job_key) - 1) {
+        state->job_key[0] = JOB_PREFIX;
+        memcpy(state->job_key + 1, id.p, id.n);
     }
 }
 
@@ -525,28 +577,22 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     if (rc < 0)
         return rc;
     set_awaited_job(&state);
-    state.hash =
+    state.listener_hash =
         jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
-        (int64_t)jobq__hash64(0, state.job, strlen(state.job));
+        (int64_t)jobq__hash64(0, state.job_key, strlen(state.job_key));
     if (params->timeout_ms >= 0)
         state.end_us = jobq__clock_mono_us() + jobq__min(params->timeout_ms, MAX_WAIT_MS) * 1000;
     rc = start_listening(store);
-    if (rc == 0) {
-        notifications seen = drain_notifications(store, &state);
-
-        /* After a notification, the queues no longer count as empty, which forces a first check. */
-        if (seen.ready || seen.due_earlier || seen.control_changed ||
-            jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us())
-            store->found_empty_us = 0;
+    if (rc == 0)
         rc = wait_loop(store, &state);
-    }
-    store->found_empty_us = 0;
+    store->found_empty_us = 0; /* an exchange's result is good for only one wait */
     store->wait_ended_us = jobq__clock_mono_us();
     return jobq__pgsql_leave(store, rc);
 }
 
-/* Returns a JOBQ_WAIT_* value or an error. A worker with a watch registers for the single queue "".
- * While it is registered there, the server notifies it for all queues of the watch. */
+/* Returns a JOBQ_WAIT_* value or an error. The queues of a watch stay registered while the worker
+ * is busy. To say that it is idle, the worker registers for one placeholder queue named "", which
+ * turns on the notifications for all queues of the watch. */
 int jobq__pgsql_wait(void *store, const jobq_wait *params)
 {
     static const jobq_slice unnamed = {"", 0};

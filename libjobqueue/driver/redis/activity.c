@@ -4,8 +4,8 @@
  * metrics. Each operation is one script call; scripts/includes/activity.lua describes the keys.
  *
  * An entry is identified by its kind, queue, time and label. Its values (sums, peak and data) are
- * opaque to the driver. Its weight is how much it counts towards the limit of a read or of the
- * log's size, which is given in range->weight.
+ * opaque to the driver. Each entry has a weight of at least 1, and the amount to read or keep is
+ * given as a total weight. If every entry weighs 1, range->weight = 100 selects 100 entries.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -35,17 +35,20 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* Pipelines the script that reads, pops or trims a range. For a read, `last_arg` is the time at
- * which the range ends. For the other two, it limits the number of entries to delete. */
-static void add_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range,
-                             int64_t last_arg)
+/* Pipelines the script that reads, pops or trims a range. */
+static void add_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range)
 {
     jobq__redis_begin_script(store, id, NULL, 0, /* argc */ 5);
     jobq__redis_add_int(&store->conn, range->kind);
     jobq__redis_add_slice(&store->conn, range->queue);
     jobq__redis_add_int(&store->conn, range->from_ms);
     jobq__redis_add_int(&store->conn, range->weight);
-    jobq__redis_add_int(&store->conn, last_arg);
+    if (id == RDS_SCRIPT_READ_ACTIVITY)
+        jobq__redis_add_int(&store->conn, range->before_ms);
+    else if (id == RDS_SCRIPT_POP_ACTIVITY)
+        jobq__redis_add_int(&store->conn, JOBQ__ENTRIES_PER_POP);
+    else
+        jobq__redis_add_int(&store->conn, JOBQ__EXPIRED_PER_TRIM);
 }
 
 /* Returns NULL if out of memory. */
@@ -70,8 +73,7 @@ static jobq_activity *read_entry(const rds_reply *reply, const jobq_activity_ran
 }
 
 /* Runs the read or the pop script, and stores the entries of its reply in range->entries. */
-static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range,
-                         int64_t last_arg)
+static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range)
 {
     jobq_activity **link = &range->entries;
     rds_reply *reply;
@@ -79,7 +81,7 @@ static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *ra
 
     if (rc < 0)
         return rc;
-    add_range_script(handle, id, range, last_arg);
+    add_range_script(handle, id, range);
     rc = jobq__redis_call(handle, &reply,
                           id == RDS_SCRIPT_READ_ACTIVITY ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     for (size_t i = 0; rc == 0 && i < reply->count; i++) {
@@ -93,13 +95,13 @@ static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *ra
 
 int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
 {
-    return fetch_entries(handle, RDS_SCRIPT_READ_ACTIVITY, range, range->before_ms);
+    return fetch_entries(handle, RDS_SCRIPT_READ_ACTIVITY, range);
 }
 
 /* Deletes a queue's oldest entries and returns them. */
 int jobq__redis_pop_activity(void *handle, jobq_activity_range *range)
 {
-    return fetch_entries(handle, RDS_SCRIPT_POP_ACTIVITY, range, JOBQ__ENTRIES_PER_POP);
+    return fetch_entries(handle, RDS_SCRIPT_POP_ACTIVITY, range);
 }
 
 /* Deletes entries that are too old or exceed the weight limit. */
@@ -110,6 +112,6 @@ int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
-    add_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range, JOBQ__EXPIRED_PER_TRIM);
+    add_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range);
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waits for jobs. An idle store handle subscribes to a Pub/Sub channel of its own and adds that
- * channel to the idle list of each of its queues (poll.lua). A script that makes a job ready
- * publishes to one listed channel, so a job wakes one worker. The handle leaves the lists when it
- * next reserves or acknowledges jobs (end_idle.lua).
+ * Blocks an idle worker until one of its queues may have a job:
  *
- * Messages are only hints. A waiting handle also polls every POLL_MS, or at the caller's interval
- * if that is longer. This bounds the delay when the chosen worker is frozen or a subscription is
- * half-open.
+ * 1. The worker subscribes to a Pub/Sub wake-up channel of its own, and to the shared control
+ *    channel, which announces pauses, restarts and cancel requests.
+ * 2. It "polls": poll.lua reports when the queues next have work, and adds the wake-up channel to
+ *    each queue's list of idle workers.
+ * 3. It sleeps. A script that makes a job ready publishes "ready" to one channel of the idle list,
+ *    so a job wakes one worker.
+ * 4. The worker leaves the idle lists when it next reserves or acknowledges jobs (end_idle.lua).
  *
- * PUBLISH counts only the subscribers of its own server, so on a Cluster the handle subscribes on
- * each Redis master that has one of its queues.
+ * A message can go to a frozen worker or a half-open connection. Every worker therefore repeats the
+ * poll after POLL_MS, or after the caller's interval if that is longer.
+ *
+ * A script learns from the result of PUBLISH whether a worker is still subscribed. That result
+ * counts only the subscribers of the script's own server, so on a Cluster the worker subscribes on
+ * each Redis master that has one of its queues. wait.h describes the state, rds_waiter.
  */
 #include "driver/redis/wait.h"
 
@@ -81,14 +86,16 @@ static int open_subscription(rds_store *store, rds_waiter *waiter, subscription 
     if (rc != 0)
         return rc;
 
+    /* An ACL may forbid SUBSCRIBE. That is not an error: the worker then polls more often. */
     waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
-    waiter->may_have_missed_messages = true;
+    waiter->may_have_missed_messages = true; /* read only by watch.c */
     sub->awaiting_pong = false;
     sub->ping_sent_ms = jobq__clock_mono_ms();
     return 0;
 }
 
-/* Subscribes on the server that has `key`, unless that is done already. */
+/* Subscribes on the server that has `key`, unless that is done already. Servers beyond
+ * MAX_SUBSCRIPTIONS are skipped, because the Cluster forwards their messages. */
 static int subscribe(rds_store *store, rds_waiter *waiter, const jobq__buf *key)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
@@ -123,22 +130,38 @@ static bool keep_alive(subscription *sub)
     return jobq__redis_send(&sub->conn, now_ms + POLL_MS) == 0;
 }
 
+/* Whether the store has opened a new command connection since the subscriptions were checked. */
+static bool has_reconnected(const rds_store *store, const rds_waiter *waiter)
+{
+    return waiter->connection_count != store->connection_count;
+}
+
+/* Pings the subscriptions, and returns false if one of them seems broken. */
+static bool check_subscriptions(const rds_store *store, rds_waiter *waiter)
+{
+    /* Whatever broke the command connection has probably broken the subscriptions too. */
+    if (has_reconnected(store, waiter))
+        return false;
+    for (size_t i = 0; i < waiter->count; i++)
+        if (!keep_alive(&waiter->subscriptions[i]))
+            return false;
+    return true;
+}
+
 /* Opens missing subscriptions, and replaces all of them if one seems broken. */
 int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
 {
-    /* Whatever broke the command connection has probably broken the subscriptions too. */
-    bool healthy = waiter->connection_count == store->connection_count;
     int rc = 0;
 
-    for (size_t i = 0; i < waiter->count && healthy; i++)
-        healthy = keep_alive(&waiter->subscriptions[i]);
-    if (!healthy) {
+    if (!check_subscriptions(store, waiter)) {
         close_subscriptions(waiter);
         jobq__error_clear();
     }
     waiter->connection_count = store->connection_count;
+
     for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++)
         rc = subscribe(store, waiter, jobq__redis_queue_key(store, waiter->queues.names[i], ""));
+    /* Without a Cluster or without queues, one subscription is enough, and any key will do. */
     if (rc == 0 && waiter->count == 0)
         rc = subscribe(store, waiter, &store->base);
     if (rc < 0) {
@@ -148,23 +171,25 @@ int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
     return rc;
 }
 
-/* Handles ["message", channel, payload], and ignores the shorter answer to a PING. A wake-up
- * message goes to on_message if that is set. Any other message makes a poll due, and the result is
- * true if it says that a job is ready. */
+/* Handles the reply ["message", channel, payload]. Returns true if it says that a job is ready. */
 static bool handle_message(rds_waiter *waiter, const rds_reply *reply)
 {
-    rds_iter iter = {reply, 1};
+    rds_iter iter = {reply, 1}; /* starts after "message" */
     const jobq_slice channel = jobq__redis_next_string(&iter);
+    const jobq_slice wake_channel = jobq__slice(waiter->channel.p, waiter->channel.n);
+    jobq_slice payload;
 
     if (!jobq__redis_has_next(&iter))
-        return false;
-    if (waiter->on_message &&
-        jobq__slice_equal(channel, jobq__slice(waiter->channel.p, waiter->channel.n))) {
-        waiter->on_message(waiter->context, jobq__redis_next_string(&iter));
+        return false; /* the answer to a PING, which has only two elements */
+    payload = jobq__redis_next_string(&iter);
+
+    /* watch.c, which waits on very many queues, interprets its wake-up messages itself. */
+    if (waiter->on_message && jobq__slice_equal(channel, wake_channel)) {
+        waiter->on_message(waiter->context, payload);
         return false;
     }
-    waiter->poll_at_ms = POLL_NOW;
-    return jobq__slice_equal(jobq__redis_next_string(&iter), jobq__slice_text("ready"));
+    waiter->poll_at_ms = POLL_NOW; /* the poll finds out what has changed */
+    return jobq__slice_equal(payload, jobq__slice_text("ready"));
 }
 
 /* Handles the messages that have arrived, and returns true if one says that a job is ready. A
@@ -260,6 +285,19 @@ static int change_queues(rds_store *store, const jobq_wait *params)
     return jobq__redis_waiter_set_queues(store->waiter, params->queues, params->queue_count);
 }
 
+/* Returns the time at which a queue first has work, or 0 if no queue has any within `interval_ms`.
+ * Each reply of poll.lua is the number of milliseconds until there is work, or -1 for never. */
+static int64_t earliest_due_ms(rds_reply **replies, size_t count, int64_t now_ms,
+                               int64_t interval_ms)
+{
+    int64_t due_ms = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (replies[i]->integer >= 0 && replies[i]->integer <= interval_ms)
+            due_ms = jobq__earliest(due_ms, now_ms + replies[i]->integer);
+    return due_ms;
+}
+
 /* Reads the control version (a counter that changes with every pause, resume, restart or cancel
  * request), joins the idle lists, and sets the timer for the next due job. */
 static int poll_queues(rds_store *store)
@@ -284,12 +322,7 @@ static int poll_queues(rds_store *store)
     now_ms = jobq__clock_mono_ms();
     store->control_version = jobq__redis_to_int(replies[scripts]);
     waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : waiter->interval_ms);
-    waiter->due_ms = 0;
-    /* Each reply is the number of milliseconds until there is work, or -1 if none is expected. Work
-     * that is due after the next poll needs no timer. */
-    for (size_t i = 0; i < scripts; i++)
-        if (replies[i]->integer >= 0 && replies[i]->integer <= waiter->interval_ms)
-            waiter->due_ms = jobq__earliest(waiter->due_ms, now_ms + replies[i]->integer);
+    waiter->due_ms = earliest_due_ms(replies, scripts, now_ms, waiter->interval_ms);
     return 0;
 }
 
@@ -319,8 +352,7 @@ int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms)
  * store has reconnected or a sentinel has announced a failover. */
 bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter)
 {
-    return jobq__clock_mono_ms() >= waiter->poll_at_ms ||
-           waiter->connection_count != store->connection_count ||
+    return jobq__clock_mono_ms() >= waiter->poll_at_ms || has_reconnected(store, waiter) ||
            (store->sentinel && jobq__redis_sentinels_have_event(store->sentinel));
 }
 
@@ -339,7 +371,8 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         waiter->poll_at_ms = POLL_NOW;
         return JOBQ_WAIT_JOBS;
     }
-    /* The sentinels' events do not end the sleep, so it lasts at most POLL_MS. */
+    /* A sentinel's announcement of a failover does not end the sleep. Sleeping for at most POLL_MS
+     * lets the next call notice it. */
     return jobq__redis_sleep(waiter, params->wake_fd,
                              jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
 }
@@ -367,8 +400,8 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
         return rc;
 
     store->waiter->interval_ms = params->poll_ms > POLL_MS ? params->poll_ms : POLL_MS;
-    /* A job that was announced before this wait may be gone, so the result is ignored. Such a
-     * message still causes a poll. */
+    /* A "ready" message from before this wait does not end it, because another worker may have
+     * taken the job. Reading the message schedules a poll, which finds the job if it is left. */
     jobq__redis_read_messages(store->waiter);
     do
         rc = wait_once(store, params, end_ms);

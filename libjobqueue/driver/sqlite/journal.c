@@ -6,10 +6,13 @@
  *
  * 1. A job that has a group, such as a customer's name, is blocked instead of ready. The journal
  *    counts it as an "arrival" of that group.
- * 2. The coordinator "admits" some jobs of the group: they become ready and get admission flags. If
- *    the group has fewer jobs than it asked for, a "shortfall" entry reports the difference.
- * 3. When an admitted job ends, it loses its flags. A "change" entry reports that, so that the
- *    coordinator can admit the next job. Such entries also report the end of a batch's jobs.
+ * 2. When the limits allow it, the coordinator "admits" some jobs of the group. They become ready
+ *    and get admission flags (JOBQ_ADMISSION_*), which mark a job as counting against the limits.
+ * 3. When an admitted job ends, its flags are cleared. A "change" entry in the journal reports the
+ *    old and the new flags, so that the coordinator can admit the next job.
+ *
+ * The coordinator also advances batches and chains. For their jobs, a change entry reports an event
+ * as well, such as "done" or "dead".
  *
  * `seq` is a job's primary key.
  */
@@ -28,7 +31,11 @@ int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change 
              INTEGER(change.event), BLOB(change.data));
     const int rc = jobq__sqlite_execute(store, SQL_INSERT_CHANGE, args);
 
-    if (rc < 0 || change.is_deletion || sqlite3_changes(store->db) == 0)
+    if (rc < 0)
+        return rc;
+    if (change.is_deletion) /* the caller deletes the job next, so its flags do not matter */
+        return rc;
+    if (sqlite3_changes(store->db) == 0) /* no entry was needed, so the flags stay the same */
         return rc;
     return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
 }
@@ -39,8 +46,9 @@ int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq)
     return jobq__sqlite_journal_change(store, seq, (sqlite_change){.kept_flags = 0});
 }
 
-/* Keeps jobs that are about to be blocked from overtaking their group after the system clock was
- * set back, by raising their due time to that of the last blocked job. */
+/* Keeps jobs that are about to be blocked from overtaking their group, which is sorted by due time.
+ * If a job was blocked at 10:05 and the system clock is then set back to 10:00, the new jobs also
+ * get the due time 10:05. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq)
 {
     return jobq__sqlite_execute(
@@ -48,8 +56,10 @@ int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_
         ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__sqlite_clock_ms(store))));
 }
 
-/* Makes a job wait for an admission. A job that had one goes to the front of its group, so its
- * flags are cleared only afterwards. A trigger counts the arrival. */
+/* Makes a job wait until the coordinator admits it. An SQL trigger counts the arrival.
+ *
+ * A job that was admitted before has already waited its turn, so SQL_BLOCK_JOB puts it at the front
+ * of its group. The query recognizes such a job by its flags, which are therefore cleared last. */
 int jobq__sqlite_block(sqlite_store *store, int64_t seq)
 {
     int rc = jobq__sqlite_keep_group_order(store, seq, seq);
@@ -58,8 +68,9 @@ int jobq__sqlite_block(sqlite_store *store, int64_t seq)
     return rc ? rc : jobq__sqlite_revoke_admission(store, seq);
 }
 
-/* Admits the group's first blocked job and increments *admitted. A row of jobqueue_blocked whose
- * job no longer matches is only deleted. Returns 1 if there was a row, 0 if not, or an error. */
+/* Takes the group's first row out of jobqueue_blocked, admits its job and increments *admitted. If
+ * the row is stale, for example because the job was deleted by hand, no job is admitted. Returns 1
+ * if there was a row, 0 if not, or an error. */
 static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms, int64_t *admitted)
 {
@@ -84,8 +95,9 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
     return rc < 0 ? rc : 1;
 }
 
-/* Admits up to admission->count jobs of a group, and writes a shortfall entry if there are fewer.
- * `mark` is a number that the coordinator wants back in that entry. */
+/* Admits up to admission->count jobs of a group. If the coordinator asks for 5 and only 3 are
+ * blocked, a "shortfall" entry reports the missing 2, so that they do not count against the limits.
+ * The entry repeats the request's `flags` and `mark`, which only the coordinator interprets. */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms)
 {
@@ -106,7 +118,8 @@ int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission 
 
 /* ---- reading and updating the journal -------------------------------------------------------- */
 
-/* Copies the rows into an array in params->out, until they reach params->max_bytes. */
+/* Copies the rows into an array in params->out, until they reach params->max_bytes. The first row
+ * is read even if that limit is 0. */
 static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
                         jobq_journal_entry **entries_out, size_t *count_out)
 {
@@ -130,6 +143,7 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 
+/* Reads the oldest entries, and the arrivals, which a separate table counts per group. */
 int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params)
 {
     int rc = 0;
@@ -149,8 +163,7 @@ int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *
 }
 
 /* Removes the arrivals that the coordinator has processed. A group has one row that counts them. If
- * more jobs have arrived since it was read, the count is reduced instead of the row being
- * deleted. */
+ * the coordinator read 3 and the row now says 5, the row is reduced to 2 and not deleted. */
 static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal_entry *arrival)
 {
     const sqlite_args args = ARGS(INTEGER(queue), STRING(arrival->group), INTEGER(arrival->count));
@@ -161,8 +174,8 @@ static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal
     return jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
 }
 
-/* Deletes the entries and arrivals that the coordinator has processed, and appends messages, which
- * are opaque entries for its next run. position[0] is an entry's primary key. */
+/* Deletes the entries and arrivals that the coordinator has processed, and appends messages: data
+ * that the coordinator will read in its next run. position[0] is an entry's primary key. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit)
 {
     int rc = 0;

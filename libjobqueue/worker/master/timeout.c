@@ -12,9 +12,10 @@
  * child is killed if that takes longer than min(1 s, timeout_grace), or if the handler is still
  * running timeout_grace later. It is killed without an interrupt if it exceeds max_memory.
  *
- * A child describes each running job in a `run` entry of its slot, its area of shared memory. A job
- * is identified by its delivery number (0 = none). interrupt_sent_to and interrupt_received_by hold
- * such numbers, so that an earlier job's interrupt is not mistaken for the current one's.
+ * Each child has a slot, an area of shared memory, with one `run` entry per running job. A job gets
+ * a serial "delivery number" when it is sent to a child (0 = no job). Interrupts are recorded by
+ * that number: if job 7 was interrupted and the entry now holds job 8, interrupt_sent_to is still
+ * 7, so job 8 does not count as interrupted.
  */
 #include "worker/master/timeout.h"
 
@@ -48,6 +49,12 @@ void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__time
         out->running_delivery = 0;
 }
 
+/* How long the child has to confirm an interrupt. */
+static int64_t confirmation_limit_ms(const jobq__timeout_input *input)
+{
+    return jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+}
+
 static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now_ms, bool must_stop,
                                    jobq__timeout_decision *out)
 {
@@ -56,29 +63,20 @@ static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now
     if (overdue || must_stop) {
         out->action = JOBQ__TIMEOUT_INTERRUPT;
         out->kind = overdue ? JOBQ_INTERRUPT_TIMEOUT : JOBQ_INTERRUPT_STOP;
-        out->next_ms = now_ms + jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+        out->next_ms = now_ms + confirmation_limit_ms(input);
     } else if (input->deadline_ms) {
         out->next_ms = input->deadline_ms;
     }
 }
 
-void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
-                          jobq__timeout_decision *out)
+/* For a job that was interrupted and is still running: waits, repeats the signal, or kills. */
+static void decide_after_interrupt(const jobq__timeout_input *input, int64_t now_ms,
+                                   jobq__timeout_decision *out)
 {
-    const bool received =
-        input->running_delivery && input->interrupt_received_by == input->running_delivery;
-    int64_t kill_at_ms;
+    const bool received = input->interrupt_received_by == input->running_delivery;
+    const int64_t kill_at_ms = received ? input->interrupt_received_ms + input->grace_ms
+                                        : input->interrupt_sent_ms + confirmation_limit_ms(input);
 
-    *out = (jobq__timeout_decision){.action = JOBQ__TIMEOUT_WAIT, .next_ms = INT64_MAX};
-    if (!input->running_delivery)
-        return;
-    if (input->interrupt_sent_to != input->running_delivery) {
-        decide_first_interrupt(input, now_ms, hard_stop || input->hard_cancelled, out);
-        return;
-    }
-    kill_at_ms =
-        received ? input->interrupt_received_ms + input->grace_ms
-                 : input->interrupt_sent_ms + jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
     if (now_ms >= kill_at_ms) {
         out->action = JOBQ__TIMEOUT_KILL;
         out->kind =
@@ -89,60 +87,73 @@ void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool
     out->next_ms = kill_at_ms;
 }
 
+/* Decides what to do about one job now, and when to look at the job again (out->next_ms). */
+void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
+                          jobq__timeout_decision *out)
+{
+    *out = (jobq__timeout_decision){.action = JOBQ__TIMEOUT_WAIT, .next_ms = INT64_MAX};
+    if (!input->running_delivery)
+        return;
+    if (input->interrupt_sent_to == input->running_delivery)
+        decide_after_interrupt(input, now_ms, out);
+    else
+        decide_first_interrupt(input, now_ms, hard_stop || input->hard_cancelled, out);
+}
+
 /* ---- enforcement ----------------------------------------------------------------------------- */
 
-static void interrupt_child(const jobq__master *master, uint32_t i, jobq__run *run,
-                            const jobq__timeout_input *input, uint32_t kind)
+static void interrupt_child(const jobq__master *master, uint32_t child, jobq__run *run,
+                            uint64_t delivery_number, uint32_t interrupt_kind)
 {
-    atomic_store(&run->interrupt_kind, kind);
+    atomic_store(&run->interrupt_kind, interrupt_kind);
     atomic_store(&run->interrupt_sent_ms, master->now_ms);
-    atomic_store(&run->interrupt_sent_to, input->running_delivery);
-    kill(master->children[i].pid, SIGURG);
+    atomic_store(&run->interrupt_sent_to, delivery_number);
+    kill(master->children[child].pid, SIGURG);
 }
 
 /* Signals the child to record its stack trace and kill itself (common/trace.c). If it has not done
  * so after TRACE_LIMIT_MS, the master kills it. */
-static void kill_with_trace(jobq__master *master, uint32_t i)
+static void kill_with_trace(jobq__master *master, uint32_t child)
 {
-    jobq__child_process *process = &master->children[i];
+    jobq__child_process *process = &master->children[child];
 
     if (!master->worker->hooks.trace) {
-        jobq__master_kill_child(master, i);
+        jobq__master_kill_child(master, child);
         return;
     }
-    atomic_store(&jobq__master_slot(master, i)->exit_requested, 1);
+    atomic_store(&jobq__master_slot(master, child)->exit_requested, 1);
     process->killed = true;
     process->kill_at_ms = master->now_ms + TRACE_LIMIT_MS;
     kill(process->pid, JOBQ__TRACE_SIGNAL);
 }
 
-/* Kills child i because of one job. The job and the JOBQ__KILL_* `kind` are written to the slot
- * first, so that the death is attributed to them. They are withdrawn, and the child is spared, if
- * the job has finished in the meantime. */
-static void kill_for_job(jobq__master *master, uint32_t i, const jobq__run *run,
-                         const jobq__timeout_input *input, uint32_t kind)
+/* Kills the child because of one job. The job and the reason (JOBQ__KILL_*) are written to the slot
+ * first, so that the death is attributed to that job. If the job turns out to have finished in the
+ * meantime, both fields are cleared again and the child keeps running. */
+static void kill_for_job(jobq__master *master, uint32_t child, const jobq__run *run,
+                         uint64_t delivery_number, uint32_t kill_kind)
 {
-    jobq__slot *slot = jobq__master_slot(master, i);
+    jobq__slot *slot = jobq__master_slot(master, child);
 
-    if (master->children[i].killed)
+    if (master->children[child].killed)
         return;
-    atomic_store(&slot->kill_kind, kind);
-    atomic_store(&slot->killed_delivery, input->running_delivery);
-    if (atomic_load(&run->delivery_number) == input->running_delivery &&
-        jobq__slot_delivery_state(slot, input->running_delivery) == JOBQ__RUNNING) {
-        kill_with_trace(master, i);
+    atomic_store(&slot->kill_kind, kill_kind);
+    atomic_store(&slot->killed_delivery, delivery_number);
+    if (atomic_load(&run->delivery_number) == delivery_number &&
+        jobq__slot_delivery_state(slot, delivery_number) == JOBQ__RUNNING) {
+        kill_with_trace(master, child);
     } else {
         atomic_store(&slot->killed_delivery, 0);
         atomic_store(&slot->kill_kind, JOBQ__KILL_NONE);
     }
 }
 
-static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bool hard_stop)
+static void enforce_timeout(jobq__master *master, uint32_t child, jobq__run *run, bool hard_stop)
 {
     jobq__timeout_input input;
     jobq__timeout_decision decision;
 
-    jobq__timeout_read(jobq__master_slot(master, i), run, &input);
+    jobq__timeout_read(jobq__master_slot(master, child), run, &input);
     jobq__timeout_decide(&input, master->now_ms, hard_stop, &decision);
     jobq__master_wake_by(master, decision.next_ms);
     switch (decision.action) {
@@ -150,34 +161,32 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
         /* A shutdown that interrupts a job changes the worker's exit code. */
         if (hard_stop && decision.kind == JOBQ_INTERRUPT_STOP)
             jobq__control_block_set_interrupted(master->control_block);
-        interrupt_child(master, i, run, &input, decision.kind);
+        interrupt_child(master, child, run, input.running_delivery, decision.kind);
         break;
     case JOBQ__TIMEOUT_REPEAT:
-        kill(master->children[i].pid, SIGURG);
+        kill(master->children[child].pid, SIGURG);
         break;
     case JOBQ__TIMEOUT_KILL:
-        kill_for_job(master, i, run, &input, decision.kind);
+        kill_for_job(master, child, run, input.running_delivery, decision.kind);
         break;
     default:
         break;
     }
 }
 
-/* Kills child i if it exceeds max_memory while it runs jobs. The oldest of them is held
- * responsible. */
-static void enforce_max_memory(jobq__master *master, uint32_t i)
+/* Kills a child that exceeds max_memory while it runs jobs. Its oldest job is held responsible. */
+static void enforce_max_memory(jobq__master *master, uint32_t child)
 {
-    const jobq__slot *slot = jobq__master_slot(master, i);
+    const jobq__slot *slot = jobq__master_slot(master, child);
     const int64_t max_kb = master->worker->run_conf->s.max_memory_mb * 1024;
-    const jobq__timeout_input input = {.running_delivery = max_kb ? jobq__slot_oldest(slot) : 0};
-    const jobq__run *run =
-        input.running_delivery ? jobq__slot_find(slot, input.running_delivery) : NULL;
+    const uint64_t oldest_delivery = max_kb ? jobq__slot_oldest(slot) : 0;
+    const jobq__run *run = oldest_delivery ? jobq__slot_find(slot, oldest_delivery) : NULL;
 
-    if (run && jobq__os_resident_kb_of(master->children[i].pid) > max_kb)
-        kill_for_job(master, i, run, &input, JOBQ__KILL_MEMORY);
+    if (run && jobq__os_resident_kb_of(master->children[child].pid) > max_kb)
+        kill_for_job(master, child, run, oldest_delivery, JOBQ__KILL_MEMORY);
 }
 
-/* Killing the child for one job also ends its concurrent jobs. */
+/* Checks every running job of child i. Killing the child for one job also ends its other jobs. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop)
 {
     jobq__slot *slot = jobq__master_slot(master, i);
@@ -186,6 +195,8 @@ void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_s
     for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
         enforce_timeout(master, i, jobq__slot_run(slot, k), hard_stop);
     enforce_max_memory(master, i);
+
+    /* Finishes kill_with_trace() if the child has not killed itself in time. */
     if (master->children[i].kill_at_ms && master->now_ms >= master->children[i].kill_at_ms)
         jobq__master_kill_child(master, i);
 }

@@ -6,6 +6,10 @@
  * A statement is repeated after a deadlock or serialization failure. The `run` functions need an
  * open connection. The `call` functions also connect if necessary, and disconnect after an error
  * that leaves the connection unusable.
+ *
+ * If the connection breaks after a write was sent, the write is "in doubt": it may have been
+ * committed. The parameter `lost_reply` chooses the error for that case: JOBQ_EUNKNOWN with
+ * PG_REPORT_UNKNOWN, or an ordinary retryable error with PG_SAFE_TO_RETRY.
  */
 #include <errno.h>
 #include <poll.h>
@@ -18,13 +22,14 @@
 #include "util/platform.h"
 #include "util/rng.h"
 
-enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, BINARY_FORMAT = 1 };
-enum { BACKOFF_STEP_NS = 2000000 };
+enum { MAX_ATTEMPTS = 10, BACKOFF_STEP_NS = 2000000 };
+enum { TRY_AGAIN = 1 };     /* a return value besides 0 and the negative error codes */
+enum { BINARY_FORMAT = 1 }; /* libpq's code for binary parameters and results */
 
 /* ---- waiting for the socket ------------------------------------------------------------------ */
 
-/* Waits for poll() events on the socket. Returns 0, JOBQ_ETIMEOUT or JOBQ_EIO without setting the
- * last error. */
+/* Waits for poll() events on the socket. Returns 0, JOBQ_ETIMEOUT or JOBQ_EIO without setting an
+ * error message. */
 static int wait_socket(const PGconn *conn, short events, int64_t deadline_us)
 {
     for (;;) {
@@ -91,54 +96,62 @@ static bool is_success(const PGresult *res)
     return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
 }
 
-/* A result cannot be trusted if the wait for synchronous standbys was cancelled, or if it is a
- * success but the connection was lost afterwards. */
+/* Returns whether `res` can be reported as the statement's outcome. */
 static bool is_reliable(const pgsql_store *store, const PGresult *res)
 {
-    return res && !store->unreplicated &&
-           (!is_success(res) || PQstatus(store->conn) != CONNECTION_BAD);
+    if (!res)
+        return false;
+    /* The server has warned that it stopped waiting for its synchronous standbys, so a failover
+     * could still undo the commit. */
+    if (store->unreplicated)
+        return false;
+    /* The rows arrive before the commit, which a lost connection leaves unconfirmed. */
+    if (is_success(res) && PQstatus(store->conn) == CONNECTION_BAD)
+        return false;
+    return true;
 }
 
-/* Sends the pending request, and sets *res_out to its first error or else its last result. It reads
- * to the end, because the server commits after it has sent the rows. Returns 0 even if the result
- * is an error. Without a reliable reply, it returns JOBQ_ETIMEOUT or JOBQ_EIO and does not set the
- * last error. */
-static int read_results(pgsql_store *store, PGresult **res_out)
+/* Sends the pending request and reads all of its results. Stopping at the rows would miss a failed
+ * commit, which the server reports after them.
+ *
+ * Returns 0 and sets *res_out to the first error result or, if there is none, the last result.
+ * Without a reliable reply, returns JOBQ_ETIMEOUT or JOBQ_EIO and sets no error message. */
+static int flush_and_read_results(pgsql_store *store, PGresult **res_out)
 {
     static const char admin_shutdown[] = "57P01";
-    PGresult *kept = NULL, *res;
+    PGresult *outcome = NULL, *res;
     int rc = flush(store);
 
     while (rc == 0) {
         rc = next_result(store, &res);
         if (rc != 0 || !res)
             break;
-        if (kept && !is_success(kept)) {
+        if (outcome && !is_success(outcome)) {
             PQclear(res); /* keep the first error, which is the cause */
             continue;
         }
-        /* A session that is terminated after its last result may already have committed. */
-        if (kept && jobq__pgsql_state_is(res, admin_shutdown))
+        /* The statement succeeded, and then an administrator ended the session. The commit may have
+         * happened in between, so this counts as a lost reply and not as a failed statement. */
+        if (outcome && jobq__pgsql_state_is(res, admin_shutdown))
             rc = JOBQ_EIO;
-        PQclear(kept);
-        kept = res;
+        PQclear(outcome);
+        outcome = res;
         if (is_copy(res)) {
             store->broken = true;
             break;
         }
     }
 
-    if (rc < 0 || !is_reliable(store, kept)) {
-        PQclear(kept);
+    if (rc < 0 || !is_reliable(store, outcome)) {
+        PQclear(outcome);
         return rc ? rc : JOBQ_EIO;
     }
-    *res_out = kept;
+    *res_out = outcome;
     return 0;
 }
 
 /* Reports a reply that never arrived. The server process (backend) may still be executing the
- * statement, so its pid is saved and the next connection terminates it. A write that was sent is in
- * doubt: it may have been committed. */
+ * statement, so its pid is saved and the next connection terminates it. */
 static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
 {
     bool in_doubt = is_write && store->sent;
@@ -186,15 +199,15 @@ static pgsql_statement *find_or_add_statement(pgsql_store *store, const char *sq
         store->statement_count++;
     statement->sql = sql;
     if (!statement->expanded)
-        statement->expanded = jobq__pgsql_expand(store, sql);
+        statement->expanded = jobq__pgsql_expand(store, sql); /* inserts the schema's name */
     return statement->expanded ? statement : NULL;
 }
 
-/* Waits for the result of a command that does not modify jobs. */
+/* Completes a command such as PREPARE or LISTEN, whose lost reply leaves no job in doubt. */
 static int expect_success(pgsql_store *store)
 {
     PGresult *res = NULL;
-    int rc = read_results(store, &res);
+    int rc = flush_and_read_results(store, &res);
 
     if (rc < 0)
         return handle_lost_reply(store, rc, /* is_write */ false);
@@ -237,7 +250,7 @@ static int read_statement_result(pgsql_store *store, bool is_write, bool may_ret
                                  PGresult **res_out)
 {
     PGresult *res = NULL;
-    int rc = read_results(store, &res);
+    int rc = flush_and_read_results(store, &res);
 
     if (rc < 0)
         return handle_lost_reply(store, rc, is_write);
@@ -259,6 +272,21 @@ static void back_off(int attempt)
     nanosleep(&delay, NULL);
 }
 
+static int run_with_retries(pgsql_store *store, pgsql_statement *statement,
+                            const pgsql_params *args, bool is_write, PGresult **res_out)
+{
+    for (int attempt = 1;; attempt++) {
+        const bool may_retry = attempt < MAX_ATTEMPTS && jobq__clock_mono_us() < store->deadline_us;
+        int rc = send_statement(store, statement, args);
+
+        rc = rc ? rc : read_statement_result(store, is_write, may_retry, res_out);
+        if (rc != TRY_AGAIN)
+            return rc;
+        back_off(attempt);
+    }
+}
+
+/* Executes a statement, and frees the buffer of `args`, which may be NULL. */
 int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {
@@ -269,16 +297,8 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
 
     args = args ? args : &none;
     rc = statement ? finish_params(args) : jobq__error_code();
-    for (int attempt = 1; rc == 0; attempt++) {
-        const bool may_retry = attempt < MAX_ATTEMPTS && jobq__clock_mono_us() < store->deadline_us;
-
-        rc = send_statement(store, statement, args);
-        rc = rc ? rc : read_statement_result(store, is_write, may_retry, res_out);
-        if (rc != TRY_AGAIN)
-            break;
-        back_off(attempt);
-        rc = 0;
-    }
+    if (rc == 0)
+        rc = run_with_retries(store, statement, args, is_write, res_out);
     jobq__buf_free(&args->bytes);
     return rc;
 }

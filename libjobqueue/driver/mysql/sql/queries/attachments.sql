@@ -3,14 +3,17 @@
 -- Reads and writes a job's attachments (attachments.c). Attachments are named values that are
 -- stored with a job, such as the results of its steps.
 --
--- - A job can await one name (jobqueue_job.awaited). Writing that name ends the job's delay, which
---   is how a signal wakes a job.
+-- - A job can wait for one attachment. For example, a job that waits for an approval is delayed,
+--   with that attachment's name in jobqueue_job.awaited. Writing the attachment wakes the job.
 -- - A query named *_fenced matches only while the calling worker still has the job reserved. :nonce
 --   is the random number that identifies that reservation.
--- - Two boundary rows enclose each job's attachments, to keep InnoDB's gap locks away from other
---   jobs.
+-- - A job's attachments lie between two boundary rows, with the lowest and the highest possible
+--   name. When an application's transaction deletes attachments, InnoDB also locks the gaps next to
+--   them. Without the boundaries, those locks would block writes for the neighboring jobs.
 --
--- common.sql explains the notation, and ../schema.sql the columns.
+-- `seq` is a job's primary key. state_or_worker is its state or, while it is reserved, its worker's
+-- key. Braces insert a constant or a fragment of SQL from this file or common.sql. A section in
+-- square brackets is repeated for each attachment.
 
 -- fragment: attached_job_columns
 seq, state_or_worker, has_attachments, awaited, {now}, {journal_columns}
@@ -20,19 +23,20 @@ j.seq = :seq AND j.nonce = :nonce AND j.id = :id AND (:queue IS NULL OR j.queue 
 AND j.state_or_worker = (SELECT w.worker FROM jobqueue_worker w WHERE w.id = :worker_id)
 
 -- fragment: has_id
--- Selects the job :id, in :queue if that is given. With FOR UPDATE, this locks the row by its
--- primary key. A lock on the index of ids would come before the row's, and could deadlock with a
--- deletion, which takes them in the other order.
+-- Selects the job :id, in :queue if that is given. The subquery finds the primary key without a
+-- lock, so that FOR UPDATE locks only the row. A plain `id = :id` would lock the id's index entry
+-- and then the row. A DELETE locks the two in the opposite order, which could deadlock.
 seq = (SELECT found.seq FROM jobqueue_job found WHERE found.id = :id) AND id = :id
 AND (:queue IS NULL OR queue = :queue)
 
 -- fragment: job_into_variables
 seq, state_or_worker, has_attachments, group_name IS NOT NULL, queue, awaited
-INTO v_seq, v_state, v_has_attachments, v_has_group, v_queue, v_awaited
+INTO v_seq, v_state, v_has_attachments, v_has_group, v_queue, v_old_awaited
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 
 -- fragment: wake_jobs(seqs)
--- Ends the delay of jobs.
+-- Ends the delay of jobs. A job with a group becomes blocked until the group's limits allow it, and
+-- any other job ready. match_new_state updates the columns that depend on the state.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET available_at = LEAST(available_at, {now}), state_or_worker = {ready_or_blocked},
     {match_new_state}
@@ -48,8 +52,9 @@ WHERE {is_reserved_by_caller} FOR UPDATE;
 SELECT {attached_job_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE {has_id};
 
 -- name: attachment_set_fenced
--- Writes one attachment if the job's own row needs no change. Otherwise it matches no row. The
--- condition with LAST_INSERT_ID() is always true, and only passes the server's time to the client.
+-- A shortcut for a job that already has attachments and awaits none, so that its own row needs no
+-- update. For any other job, this writes nothing. An INSERT returns no rows, so the always-true
+-- condition with LAST_INSERT_ID() passes the server's time to the client as the insert id.
 -- params: seq, nonce, worker_id, id, queue, name, value
 INSERT INTO jobqueue_attachment (job, name, value)
 SELECT j.seq, :name, :value FROM jobqueue_job j FORCE INDEX (PRIMARY)
@@ -60,17 +65,21 @@ ON DUPLICATE KEY UPDATE value = VALUES(value);
 
 -- name: attachments_write_at_once
 -- Writes :count attachments, updates the job and commits, all in one round trip (MariaDB only).
--- :worker_id is NULL unless the job's worker is calling. With :only_new, none of the names may
--- exist. Returns whether the call was handled, the time, and the value of :awaited if it exists.
+-- - :worker_id is NULL unless the job's worker is calling.
+-- - :only_new requires that none of the :names exist yet.
+-- - :awaited is the name that the worker wants its job to wait for, or NULL.
 --
--- If the call must be rejected, would wake a job that has a group, or would return a large value,
--- nothing changes, and attachments.c uses separate statements instead.
+-- Returns v_handled, the time, and the value of :awaited if it exists. In the following cases,
+-- v_handled is 0, nothing changes, and attachments.c uses separate statements instead:
+-- - The job is not found or is done, or :only_new is violated.
+-- - The write would wake a job that has a group, which must be reported to the group's limits.
+-- - The value to return is large.
 -- params: seq, nonce, worker_id, id, queue, names, values, count, only_new, awaited
 BEGIN NOT ATOMIC
     DECLARE v_seq, v_state BIGINT;
-    DECLARE v_has_attachments, v_has_group, v_wakes, v_accepted INT DEFAULT 0;
-    DECLARE v_queue, v_awaited, v_new_awaited VARBINARY(255);
-    DECLARE v_value LONGBLOB;
+    DECLARE v_has_attachments, v_has_group, v_wakes, v_handled INT DEFAULT 0;
+    DECLARE v_queue, v_old_awaited, v_new_awaited VARBINARY(255);
+    DECLARE v_awaited_value LONGBLOB;
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
 
     -- Lock the job.
@@ -81,19 +90,20 @@ BEGIN NOT ATOMIC
         SELECT {job_into_variables} WHERE {is_reserved_by_caller} FOR UPDATE;
     END IF;
 
-    -- Writing the awaited name ends the wait, and wakes the job if it is delayed. Waking a job that
-    -- has a group must be reported to the group's limits, which this statement does not do.
-    SET v_new_awaited = IF(v_awaited IN (:names), NULL, v_awaited),
-        v_wakes = v_state <=> {STATE_DELAYED} AND NOT (v_new_awaited <=> v_awaited),
-        v_accepted = v_seq IS NOT NULL AND v_state <> {STATE_DONE}
+    -- If the job waits for one of the :names, its wait ends, and a delayed job wakes.
+    -- NOT (a <=> b) means that a and b differ, where either may be NULL.
+    SET v_new_awaited = IF(v_old_awaited IN (:names), NULL, v_old_awaited),
+        v_wakes = v_state <=> {STATE_DELAYED} AND NOT (v_new_awaited <=> v_old_awaited),
+        v_handled = v_seq IS NOT NULL AND v_state <> {STATE_DONE}
             AND NOT (v_wakes AND v_has_group);
-    IF v_accepted AND :only_new AND v_has_attachments THEN
-        SELECT COUNT(*) = 0 INTO v_accepted FROM jobqueue_attachment FORCE INDEX (PRIMARY)
+    IF v_handled AND :only_new AND v_has_attachments THEN
+        SELECT COUNT(*) = 0 INTO v_handled FROM jobqueue_attachment FORCE INDEX (PRIMARY)
         WHERE job = v_seq AND name IN (:names);
     END IF;
 
-    IF v_accepted THEN
-        -- Write the values. The first write removes leftover rows and adds the boundaries.
+    IF v_handled THEN
+        -- Write the values. A job's first write adds the boundaries. It also deletes the rows of an
+        -- earlier job with the same seq, which remain if someone has truncated jobqueue_job.
         IF :count > 0 AND NOT v_has_attachments THEN
             DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
             INSERT INTO jobqueue_attachment (job, name, value)
@@ -105,12 +115,14 @@ BEGIN NOT ATOMIC
         -- A worker makes its job await :awaited, unless that value exists already.
         IF :worker_id IS NOT NULL THEN
             IF :awaited IS NOT NULL AND (v_has_attachments OR :count > 0) THEN
-                SELECT value INTO v_value FROM jobqueue_attachment
+                SELECT value INTO v_awaited_value FROM jobqueue_attachment
                 WHERE job = v_seq AND name = :awaited;
             END IF;
-            SET v_new_awaited = IF(v_value IS NULL, :awaited, NULL);
+            SET v_new_awaited = IF(v_awaited_value IS NULL, :awaited, NULL);
         END IF;
-        IF (:count > 0 AND NOT v_has_attachments) OR NOT (v_new_awaited <=> v_awaited) THEN
+
+        -- Update the job's row if one of the two columns changes.
+        IF (:count > 0 AND NOT v_has_attachments) OR NOT (v_new_awaited <=> v_old_awaited) THEN
             UPDATE jobqueue_job
             SET has_attachments = has_attachments OR :count > 0, awaited = v_new_awaited
             WHERE seq = v_seq;
@@ -119,9 +131,11 @@ BEGIN NOT ATOMIC
     END IF;
 
     -- Sending a large value to a frozen client would block while the job is locked.
-    IF OCTET_LENGTH(v_value) > {MAX_INLINE_BYTES} THEN SET v_accepted = 0, v_value = NULL; END IF;
-    SELECT v_accepted, {now}, v_value;
-    IF v_accepted THEN COMMIT; ELSE ROLLBACK; END IF;
+    IF OCTET_LENGTH(v_awaited_value) > {MAX_INLINE_BYTES} THEN
+        SET v_handled = 0, v_awaited_value = NULL;
+    END IF;
+    SELECT v_handled, {now}, v_awaited_value;
+    IF v_handled THEN COMMIT; ELSE ROLLBACK; END IF;
 END;
 
 -- name: attachment_boundaries_add
