@@ -154,6 +154,7 @@ final class TracedQueue implements QueueInterface
         bool $dryRun = false,
         bool $hard = false,
     ): int {
+        // @phpstan-ignore argument.type (both methods have the same parameters)
         return $this->target->cancel(...func_get_args());
     }
 
