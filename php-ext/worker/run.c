@@ -104,8 +104,9 @@ ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker)
     php_jobq_exit_process(PHP_JOBQ_FATAL_EXIT_STATUS);
 }
 
-/* Ends the process if the application's callable for log lines has had a fatal error. That happens
- * inside a library call, so output.c can only note it. */
+/* The application can pass a callable that receives the worker's log lines. The library calls it,
+ * and PHP must not jump out of the library on a fatal error. output.c therefore only sets a flag,
+ * and this function ends the process once the library has returned. */
 static void end_if_output_was_fatal(php_jobq_worker *worker)
 {
     if (worker->output_fatal) {
@@ -119,9 +120,9 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     return php_jobq_fire(worker, name, NULL, NULL, 0, data) == PHP_JOBQ_EXITED;
 }
 
-/* Fires child.started, and again after each exception of a listener. In between, jobq_worker_next()
- * waits for a backoff, and returns EVENT unless the worker is stopping. Returns true if a listener
- * called exit(). */
+/* Fires child.started until its listeners succeed. If one throws, for example because a database is
+ * down, jobq_worker_next() waits for a backoff. It then returns JOBQ_STEP_EVENT to ask for another
+ * try, unless the worker is stopping. Returns true if a listener called exit(). */
 static bool fire_child_started(php_jobq_worker *worker)
 {
     php_jobq_call_status call_status;
@@ -129,7 +130,7 @@ static bool fire_child_started(php_jobq_worker *worker)
     jobq_event *event;
     do {
         call_status = php_jobq_fire(worker, "child.started", NULL, NULL, 0, NULL);
-        php_jobq_reload_report();
+        php_jobq_reload_report(); /* tells --reload which files have been included */
     } while (call_status == PHP_JOBQ_THREW &&
              jobq_worker_next(worker->worker, &job, &event) == JOBQ_STEP_EVENT);
     return call_status == PHP_JOBQ_EXITED;
@@ -230,43 +231,47 @@ static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_even
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* Runs steps until the worker stops, and counts the jobs in *jobs_out. The result is negative after
- * a library error, and has no other meaning. In inline mode, exit() in a job or failure hook ends
- * the loop and sets *exited_out, which must be false at first. */
-static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
+typedef struct {
+    int64_t jobs; /* how many have run */
+    bool exited;  /* the application has called exit() in an inline worker */
+    bool failed;  /* the library has reported an error */
+} loop_result;
+
+/* Runs jobs, failure hooks and events until the worker stops. */
+static loop_result loop(php_jobq_worker *worker)
 {
     php_jobq_signals signals = {.worker = worker->worker};
-    int step = 0;
+    loop_result result = {0};
     php_jobq_process_save_cwd();
     save_or_restore_signals(worker, php_jobq_signals_save, &signals);
-    while (!*exited_out) {
+    while (!result.exited) {
         jobq_job *job = NULL;
         jobq_event *event = NULL;
-        step = jobq_worker_next(worker->worker, &job, &event);
+        const int step = jobq_worker_next(worker->worker, &job, &event);
         end_if_output_was_fatal(worker);
         if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK && step != JOBQ_STEP_EVENT) {
+            result.failed = step < 0;
             break;
         }
-        *jobs_out += step == JOBQ_STEP_JOB;
-        *exited_out = run_step(worker, step, job, event) && !worker->child;
+        result.jobs += step == JOBQ_STEP_JOB;
+        const bool called_exit = run_step(worker, step, job, event);
+        result.exited = called_exit && !worker->child; /* a child is retired instead */
         save_or_restore_signals(worker, php_jobq_signals_restore, &signals);
     }
     php_jobq_signals_free(&signals);
-    return step;
+    return result;
 }
 
 static void run_child(php_jobq_worker *worker)
 {
-    bool exited = false;
-    int64_t jobs = 0;
     if (!jobq_worker_is_spawned()) {
-        php_jobq_process_disown_inherited();
+        php_jobq_process_disown_inherited(); /* the master's destructors must not run here */
     }
-    php_jobq_transactions_begin_run(worker);
+    php_jobq_transactions_begin_run(worker); /* notes those that are open before any job */
     if (fire_child_started(worker)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
-    loop(worker, &exited, &jobs);
+    loop(worker);
     const bool interrupted = jobq_worker_begin_exit(worker->worker);
     fire_child_stopping(worker);
     php_jobq_process_shut_down(interrupted);
@@ -323,15 +328,19 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
 {
     end_if_output_was_fatal(worker);
     php_jobq_transactions_begin_run(worker);
-    bool exited = fire_child_started(worker);
-    worker->exit_status = EG(exit_status); /* of a listener's exit(); a job's exit() replaces it */
-    int rc = exited ? 0 : loop(worker, &exited, jobs_out);
-    int status = worker->exit_status;
-    if (rc < 0) {
+    loop_result result = {.exited = fire_child_started(worker)};
+    /* Save the argument of a listener's exit(). attempt.c does the same if a job calls exit(). */
+    worker->exit_status = EG(exit_status);
+    if (!result.exited) {
+        result = loop(worker);
+    }
+    *jobs_out = result.jobs;
+    const int exit_argument = worker->exit_status;
+    if (result.failed) {
         php_jobq_throw_last();
     }
     if (!single_job) {
-        zend_object *pending = EG(exception);
+        zend_object *pending = EG(exception); /* PHP calls no listener while one is pending */
         EG(exception) = NULL;
         fire_child_stopping(worker);
         EG(exception) = pending;
@@ -343,8 +352,11 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     if (EG(exception) || php_jobq_check(code) == FAILURE) {
         return -1;
     }
-    /* Even after exit(0), the worker has ended early, which must not look like success. */
-    return exited ? rethrow_exit(status ? status : JOBQ_EXIT_INTERRUPTED) : code;
+    if (result.exited) {
+        /* Even after exit(0), the worker has ended early, which must not look like success. */
+        return rethrow_exit(exit_argument ? exit_argument : JOBQ_EXIT_INTERRUPTED);
+    }
+    return code;
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */
@@ -381,8 +393,8 @@ static void flush_output(void)
 }
 
 /* Continues in the role that jobq_worker_start() has returned, which is negative after an error.
- * `code` is the master's exit code. Returns the exit code, or -1 with an exception pending. */
-static int run_role(php_jobq_worker *worker, int role, int code)
+ * Returns the exit code, or -1 with an exception pending. */
+static int run_role(php_jobq_worker *worker, int role, int master_code)
 {
     int64_t jobs = 0;
     switch (role) {
@@ -393,7 +405,7 @@ static int run_role(php_jobq_worker *worker, int role, int code)
         return run_inline(worker, /* single_job */ false, &jobs);
     case JOBQ_ROLE_MASTER:
         end_if_output_was_fatal(worker);
-        return code;
+        return master_code;
     default:
         php_jobq_throw_last();
         return -1;
@@ -405,20 +417,22 @@ static int run_role(php_jobq_worker *worker, int role, int code)
 static int start_and_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides)
 {
-    int code = 0, saved_status = EG(exit_status);
+    const int saved_status = EG(exit_status); /* calls of the application's code overwrite it */
+    int master_code = 0;
     JQG(worker_running) = true;
-    worker->started_listeners = 0;
+    worker->started_listeners = 0; /* no listener of child.started has run yet */
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
     }
 
-    gc_collect_cycles(); /* closes connections that are no longer reachable */
+    /* Children must not inherit connections, including those of unreachable objects. */
+    gc_collect_cycles();
     php_jobq_queues_disconnect();
-    jobq_mask_process_title();
+    jobq_mask_process_title(); /* hides passwords from ps */
     php_jobq_signals_keep_nohup();
-    int role = jobq_worker_start(worker->worker, queues, count, overrides, &code);
-    code = run_role(worker, role, code);
+    int role = jobq_worker_start(worker->worker, queues, count, overrides, &master_code);
+    const int code = run_role(worker, role, master_code);
     JQG(worker_running) = false;
     if (role >= 0 && !EG(exception)) {
         fire_worker_stopping(worker, code);

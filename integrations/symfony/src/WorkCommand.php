@@ -203,45 +203,20 @@ final class WorkCommand
             $receivers !== [] => ['default' => ['transports' => $receivers]],
             default => $this->configuredPools,
         };
-        $pools = $workerOptions = [];
-        foreach ($selected as $name => $pool) {
-            // A batch handler's process fetches further messages itself, which would overtake prefetched ones.
-            // recycleScope: --limit and --time-limit restart a configured pool, but otherwise end the command.
-            $defaults = new PoolSettings(
-                $pool['transports'],
-                prefetch: !$this->hasBatchHandlers,
-                recycleScope: $usesConfiguration ? 'pool' : 'command',
-            );
-            try {
-                $parts = $this->splitOffPollingPools((string) $name, $defaults->with($pool)->with($givenOptions));
-                foreach ($parts as $part => $settings) {
-                    $pools[$part] = $settings;
-                    $queueNames = array_map(
-                        fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
-                        $settings->transports,
-                    );
-                    $workerOptions[$part] = ['queues' => $queueNames] + $settings->workerOptions();
-                }
-            } catch (InvalidArgumentException $e) {
-                throw $usesConfiguration
-                    ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}")
-                    : $e;
-            }
-        }
+        [$pools, $workerOptions] = $this->configurePools($selected, $givenOptions, $usesConfiguration);
         if (!$pools) {
             throw new InvalidArgumentException(
                 'There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.',
             );
         }
 
-        // These consume transports that are not jobqueue's. See PollStore.
-        $pollingPools = array_filter($pools, fn(PoolSettings $pool) => !$this->receivers->find($pool->transports[0]));
-        foreach (array_column($pollingPools, 'transports') as [$name]) {
-            if ($keepalive !== false && $this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
-                $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
-            }
+        $pollingPools = array_filter($pools, $this->isPollingPool(...));
+        if ($keepalive !== false) {
+            $this->warnOfIgnoredKeepalive($io, $pollingPools);
         }
+        // A polling pool looks for restart requests in all of the application's stores.
         $stores = $pollingPools ? array_column($this->receivers->onePerStore(), 'store') : [];
+
         // Creating Messenger's Doctrine and Redis transports above may have opened connections. They are closed again,
         // because a process with open connections cannot safely be forked.
         $this->receivers->close();
@@ -249,9 +224,9 @@ final class WorkCommand
             $db->close();
         }
 
-        // Pools::run() starts this command again for each pool, and calls the callback in that process.
-        $run = fn(): int => $usesConfiguration || count($pools) > 1
-            ? Pools::run(
+        if ($usesConfiguration || count($pools) > 1) {
+            // Pools::run() starts this command again for each pool, and calls the callback in that process.
+            $run = fn(): int => Pools::run(
                 $workerOptions,
                 fn(string $name, array $queues, array $options) => $this->runPool(
                     $io,
@@ -259,18 +234,95 @@ final class WorkCommand
                     $options,
                     $stores,
                 ),
-            )
-            : $this->runPool($io, reset($pools), reset($pools)->workerOptions(), $stores);
+            );
+        } else {
+            $onlyPool = reset($pools);
+            $run = fn(): int => $this->runPool($io, $onlyPool, $onlyPool->workerOptions(), $stores);
+        }
+
+        return $this->runToEnd($run, $reload);
+    }
+
+    /**
+     * Merges the defaults, each pool's configuration and the command line, and splits off the polling pools.
+     *
+     * @param array<string, array{transports: non-empty-list<string>}> $selected
+     * @param array<string, mixed> $givenOptions
+     * @return array{array<string, PoolSettings>, array<string, array<string, mixed>>} the settings, and the options for
+     *     Pools::run(), both by pool name
+     */
+    private function configurePools(array $selected, array $givenOptions, bool $usesConfiguration): array
+    {
+        $pools = $workerOptions = [];
+        foreach ($selected as $name => $pool) {
+            $defaults = new PoolSettings(
+                $pool['transports'],
+                // A batch handler's process fetches further messages itself, which would overtake prefetched ones.
+                prefetch: !$this->hasBatchHandlers,
+                // --limit and --time-limit restart a configured pool, but otherwise end the command.
+                recycleScope: $usesConfiguration ? 'pool' : 'command',
+            );
+            try {
+                $parts = $this->splitOffPollingPools((string) $name, $defaults->with($pool)->with($givenOptions));
+                foreach ($parts as $partName => $settings) {
+                    $pools[$partName] = $settings;
+                    $queueNames = array_map($this->queueOf(...), $settings->transports);
+                    $workerOptions[$partName] = ['queues' => $queueNames] + $settings->workerOptions();
+                }
+            } catch (InvalidArgumentException $e) {
+                throw $usesConfiguration
+                    ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}")
+                    : $e;
+            }
+        }
+
+        return [$pools, $workerOptions];
+    }
+
+    /** Returns the queue of a jobqueue transport, or the one that a polling pool uses for any other transport. */
+    private function queueOf(string $transport): string
+    {
+        return $this->receivers->find($transport)->queue ?? PollStore::NAME;
+    }
+
+    private function isPollingPool(PoolSettings $pool): bool
+    {
+        return $this->receivers->find($pool->transports[0]) === null; // find() returns only jobqueue's transports
+    }
+
+    /** @param array<string, PoolSettings> $pollingPools */
+    private function warnOfIgnoredKeepalive(SymfonyStyle $io, array $pollingPools): void
+    {
+        foreach ($pollingPools as $pool) {
+            $name = $pool->transports[0];
+            if ($this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
+                $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
+            }
+        }
+    }
+
+    /**
+     * Calls $run, under a file watcher if $reload is set, and returns the exit status.
+     *
+     * @param \Closure(): int $run
+     */
+    private function runToEnd(\Closure $run, bool $reload): int
+    {
         try {
             $status = $reload
                 ? WorkerInternals::watch($this->files->sources(), $this->files->generated(), $run)
                 : $run();
         } catch (\ValueError $e) {
+            // The extension has rejected an option, and this command spells one of them differently.
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }
 
-        // Without its container, Symfony could not load the services that it needs to terminate.
-        return $this->files->containerExists() ? $status : exit($status);
+        // cache:clear may have deleted the container's files, from which Symfony loads services when it terminates.
+        if (!$this->files->containerExists()) {
+            exit($status);
+        }
+
+        return $status;
     }
 
     private static function seconds(string $option, ?string $duration): ?float
@@ -311,15 +363,8 @@ final class WorkCommand
             $this->logger,
             $this->rateLimitersOf($settings->transports),
         );
-        if ($settings->reset) {
-            $this->events->addSubscriber($this->resetServices);
-        }
-        if ($settings->failureLimit !== 0) {
-            $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
-        }
-        if ($settings->polls && $settings->limit !== 0) {
-            $this->events->addSubscriber(new StopWorkerOnMessageLimitListener($settings->limit, $this->logger));
-        }
+        $this->addListeners($settings);
+        // Delete the stored limits that have been removed from the configuration.
         $this->limits->removeUnlisted($settings->transports);
         $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
         $pool = new Pool(
@@ -340,6 +385,20 @@ final class WorkCommand
             assert(is_string($event->data['message']));
             $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
         });
+    }
+
+    private function addListeners(PoolSettings $settings): void
+    {
+        if ($settings->reset) {
+            $this->events->addSubscriber($this->resetServices);
+        }
+        if ($settings->failureLimit !== 0) {
+            $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
+        }
+        // The extension applies --limit to other pools. In a polling pool, it would count polls instead of messages.
+        if ($settings->polls && $settings->limit !== 0) {
+            $this->events->addSubscriber(new StopWorkerOnMessageLimitListener($settings->limit, $this->logger));
+        }
     }
 
     /**
@@ -398,7 +457,7 @@ final class WorkCommand
         }
 
         // A polling pool that reaches --limit or --time-limit only restarts itself. If it ended the command, the main
-        // pool would take no messages while it waits for a long one to finish.
+        // pool would take no messages while it waits for a slow handler to finish.
         return [$pool => $settings->with(['transports' => array_keys($jobqueueTransports)])] +
             array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pools);
     }

@@ -16,8 +16,12 @@
  * waits for a worker. The exception is the first chunk of a flow with the option `id`. That value
  * must be unique, and is stored as an "alias" of the flow's generated id.
  *
- * A "view" is a queue handle that writes within the application's database transaction. The
- * coordinator cannot see its chunks yet, so it pushes the members for other queues directly.
+ * A "view" is a queue handle that writes within the application's database transaction. Its chunks
+ * are invisible to the coordinator until the application commits, so a view pushes the members for
+ * other queues itself.
+ *
+ * A jobq__txn collects the writes of one commit. jobq__txn_fail(txn, rc) does nothing unless rc is
+ * an error. The first error is kept in txn->error, and the commit then returns it.
  */
 #include "api/flows/create.h"
 
@@ -72,14 +76,16 @@ struct jobq_flow {
     bool is_closed;        /* no member can be added, after the commit or a failure */
     bool is_committed;     /* jobq_flow_commit has succeeded */
     bool is_dry_run;       /* members are only validated: on request, or for a duplicate */
-    bool tracks_members;   /* see first_tracked */
     char given_id[JOBQ_FLOW_ID_SIZE]; /* replaces the generated id (jobq_flow_set_id), or "" */
     char alias[JOBQ_ID_SIZE];         /* the option `id`, or "" */
     bool is_idempotent;
     bool is_duplicate; /* an earlier flow has the alias, and flow->id is now that flow's id */
-    /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */
+    /* PHP and Python fire job.pushed for each member once it is stored. If they ask for it, members
+     * wait in this list, oldest first, until jobq_flow_next_stored returns them. */
+    bool tracks_members;
     tracked_member *first_tracked, *last_tracked;
-    size_t tracked_count, tracked_stored;
+    size_t tracked_count;
+    size_t tracked_stored; /* how many at the front of the list are stored */
 };
 
 static bool is_view(const jobq_queue *queue)
@@ -112,6 +118,8 @@ static int check_options(const jobq_message *message)
     return jobq__error_invalid(name, "option \"%s\" must be \"dead\" for a job in a flow", name);
 }
 
+/* Validates a message and encodes it into *push, as member number `index` of the flow `link`. The
+ * link and the inherited tags are cleared afterwards, because the caller may reuse the message. */
 int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push)
 {
@@ -250,35 +258,54 @@ static void store_with_alias(jobq__txn *txn, void *user_data)
     txn->commit.must_fit = txn->commit.no_wait = true;
 }
 
-/* Stores the alias and the first chunk through a view. A view cannot take the coordinator's lock,
- * because it would hold it until the application commits. It writes the alias with a
- * compare-and-swap instead. The local `txn` only reads and encodes, and is never committed. */
+/* Handles an alias that another producer has written since resolve_alias found it free. `stored` is
+ * that producer's record. It is put into `scratch` so that jobq__flow_alias_get can decode it. */
+static void handle_lost_race(jobq_flow *flow, jobq__txn *scratch, jobq_kv stored)
+{
+    jobq_slice owner;
+
+    jobq__txn_put(scratch, stored.key, stored.value);
+    if (jobq__flow_alias_get(scratch, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
+        handle_taken_alias(flow, scratch, owner, /* is_abandoned */ false);
+    else
+        resolve_alias(flow, scratch); /* reports the unreadable record */
+}
+
+/* Writes the alias with a compare-and-swap. `scratch` only reads and encodes records and receives
+ * errors. It is never committed. */
+static void swap_alias(jobq_flow *flow, jobq__txn *scratch)
+{
+    const jobq_slice key = jobq__txn_key(scratch, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
+    const jobq_slice previous = jobq__txn_get(scratch, key);
+    jobq_slice ours, current = {0};
+
+    jobq__flow_alias_put(scratch, flow->summary.alias, flow->summary.id);
+    ours = jobq__txn_get(scratch, key);
+    if (scratch->error || flow->is_duplicate)
+        return;
+
+    jobq__txn_fail(scratch, jobq__view_swap_key(flow->queue, scratch->queue, (jobq_kv){key, ours},
+                                                previous, &scratch->batch, &current));
+    if (scratch->error || jobq__slice_equal(current, ours))
+        return;
+    handle_lost_race(flow, scratch, (jobq_kv){key, current});
+}
+
+/* Stores the alias and the first chunk through a view. A view must not take the coordinator's lock,
+ * which would stay locked until the application commits. */
 static int store_with_alias_in_view(jobq_flow *flow)
 {
-    jobq_slice key, previous, ours, current = {0}, owner;
-    jobq__txn txn;
+    jobq__txn scratch;
     int rc;
 
-    jobq__txn_init(&txn, flow->queue->store, flow->txn.queue);
-    resolve_alias(flow, &txn);
-    key = jobq__txn_key(&txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
-    previous = jobq__txn_get(&txn, key);
-    jobq__flow_alias_put(&txn, flow->summary.alias, flow->summary.id);
-    ours = jobq__txn_get(&txn, key);
-    if (!txn.error && !flow->is_duplicate)
-        jobq__txn_fail(&txn, jobq__view_swap_key(flow->queue, txn.queue, (jobq_kv){key, ours},
-                                                 previous, &txn.batch, &current));
-    if (!txn.error && !flow->is_duplicate && !jobq__slice_equal(current, ours)) {
-        /* Another producer has won the race. Decode its value to find its flow. */
-        jobq__txn_put(&txn, key, current);
-        if (jobq__flow_alias_get(&txn, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
-            handle_taken_alias(flow, &txn, owner, /* is_abandoned */ false);
-        else
-            resolve_alias(flow, &txn); /* reports the damage */
-    }
-    rc = txn.error;
-    jobq__txn_free(&txn);
-    return rc < 0 || flow->is_duplicate ? rc : jobq__txn_commit(&flow->txn);
+    jobq__txn_init(&scratch, flow->queue->store, flow->txn.queue);
+    resolve_alias(flow, &scratch);
+    swap_alias(flow, &scratch);
+    rc = scratch.error;
+    jobq__txn_free(&scratch);
+    if (rc < 0 || flow->is_duplicate)
+        return rc;
+    return jobq__txn_commit(&flow->txn);
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -323,8 +350,9 @@ static int check_capacity(jobq_flow *flow, const used_queue *used)
     return jobq__capacity_check(queue->store, name, used->in_chunk);
 }
 
-/* Adds the callbacks and the summary to the first chunk. */
-static int add_summary(jobq_flow *flow, bool is_last)
+/* Adds the jobs for then, catch and finally to the first chunk. They are stored as nodes, like the
+ * members of a graph, until the coordinator enqueues them. */
+static int add_callbacks(jobq_flow *flow, bool is_last)
 {
     jobq__flow_summary *summary = &flow->summary;
 
@@ -348,6 +376,17 @@ static int add_summary(jobq_flow *flow, bool is_last)
         summary->callback_bytes[which] = (int64_t)node.push.n;
         jobq__node_put(&flow->txn, summary->id, index, node);
     }
+    return 0;
+}
+
+/* Adds the callbacks and the summary to the first chunk, and lists the flow as unfinished. */
+static int add_flow_records(jobq_flow *flow, bool is_last)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    const int rc = add_callbacks(flow, is_last);
+
+    if (rc < 0)
+        return rc;
     summary->name = jobq__slice_text(flow->name);
     summary->queues = encode_queues(flow);
     summary->started = (int64_t)flow->chunk_jobs;
@@ -381,41 +420,53 @@ static int drop_chunk_if_stopped(jobq_flow *flow)
     return 0;
 }
 
-/* Commits the current chunk. The first one also registers the home queue as having flows, and
- * stores the alias. Returns 0 or an error code. */
-static int commit_chunk(jobq_flow *flow)
+/* Registers the home queue as having flows, and commits the first chunk with the alias, if any. */
+static int commit_first_chunk(jobq_flow *flow)
 {
-    jobq_queue *queue = flow->queue;
+    jobq__store *store = flow->queue->store;
+
+    if (!flow->txn.error)
+        jobq__txn_fail(&flow->txn, jobq__index_add_queue(store, JOBQ__KEY_FLOW, flow->txn.queue));
+    if (!flow->alias[0] || flow->txn.error)
+        return jobq__txn_commit(&flow->txn);
+    if (is_view(flow->queue))
+        return store_with_alias_in_view(flow);
+    return jobq__txn_run(store, flow->txn.queue, store_with_alias, flow);
+}
+
+/* Completes the thread's last error after a failed commit, and returns its code. */
+static int describe_commit_error(jobq_flow *flow, int rc)
+{
     struct jobq_error error;
-    int rc;
 
-    jobq__event_list_append(&flow->events, &flow->txn);
-    if (!flow->has_stored_chunk && !flow->txn.error)
-        jobq__txn_fail(&flow->txn,
-                       jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
-    if (!flow->alias[0] || flow->has_stored_chunk || flow->txn.error)
-        rc = jobq__txn_commit(&flow->txn);
-    else if (is_view(queue))
-        rc = store_with_alias_in_view(flow);
-    else
-        rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
-    if (flow->is_duplicate)
-        return 0;
-
-    flow->has_stored_chunk |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)
-        return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
+        return jobq__capacity_error(flow->queue, flow->txn.queue, &(jobq__full_queue){0});
     if (rc == JOBQ_EEXISTS)
         return rc;
     if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
         return jobq__error_nomem();
-    if (rc == 0) {
-        jobq__counters_of(queue)[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
-        return 0;
-    }
+
+    /* If only the reply was lost, the flow exists. The caller needs its id to find that out. */
     jobq__error_save(&error);
-    memcpy(error.subject, flow->id, sizeof(flow->id)); /* for a lookup after a lost reply */
+    memcpy(error.subject, flow->id, sizeof(flow->id));
     return jobq__error_restore(&error);
+}
+
+/* Commits the current chunk with its events. Returns 0 or an error code. */
+static int commit_chunk(jobq_flow *flow)
+{
+    int rc;
+
+    jobq__event_list_append(&flow->events, &flow->txn);
+    rc = flow->has_stored_chunk ? jobq__txn_commit(&flow->txn) : commit_first_chunk(flow);
+    if (flow->is_duplicate)
+        return 0;
+
+    flow->has_stored_chunk |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
+    if (rc != 0)
+        return describe_commit_error(flow, rc);
+    jobq__counters_of(flow->queue)[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
+    return 0;
 }
 
 static int check_capacities(jobq_flow *flow)
@@ -436,27 +487,41 @@ static void run_coordinator(const jobq_flow *flow, int64_t timeout_ms)
         jobq__coordinator_catch_up(flow->queue->store, jobq__slice_text(flow->home), timeout_ms);
 }
 
+/* Only the first chunk writes the summary. This event tells the coordinator how to update it. */
+static void add_progress_event(jobq_flow *flow, bool is_first, bool is_last)
+{
+    const int64_t members_so_far = flow->summary.created;
+    const int64_t jobs_missing_from_summary = is_first ? 0 : (int64_t)flow->chunk_jobs;
+    const jobq__flow_event event = {
+        .type = is_last ? JOBQ__FLOW_EVENT_SEAL : JOBQ__FLOW_EVENT_CHUNK,
+        .to = flow->txn.queue,
+        .flow = flow->summary.id,
+        .index = members_so_far,
+        .count = jobs_missing_from_summary,
+        .data = encode_queues(flow),
+    };
+
+    add_event(flow, &event);
+}
+
 /* Completes the current chunk with the summary or a progress event, and commits it. */
 static int write_chunk(jobq_flow *flow, bool is_last)
 {
     const bool is_first = !flow->has_stored_chunk;
-    int rc = is_first ? add_summary(flow, is_last) : drop_chunk_if_stopped(flow);
-    /* The home queue may have no worker to forward jobs, or to finish an empty flow. */
+    const bool has_several_chunks = !(is_first && is_last);
+    int rc = is_first ? add_flow_records(flow, is_last) : drop_chunk_if_stopped(flow);
+    /* Only the coordinator forwards jobs to other queues, and finishes an empty flow. This process
+     * then runs it, because the home queue may have no worker. */
     const bool needs_coordinator = flow->events.count > 0 || (is_last && flow->chunk_jobs == 0);
 
-    rc = rc < 0 ? rc : check_capacities(flow);
-    /* This event lets the coordinator update the summary. `index` is the number of members so far,
-     * and `count` that of the enqueued ones which the summary does not include yet. */
-    if (!is_first || !is_last || needs_coordinator)
-        add_event(flow, &(jobq__flow_event){.type = is_last ? JOBQ__FLOW_EVENT_SEAL
-                                                            : JOBQ__FLOW_EVENT_CHUNK,
-                                            .to = flow->txn.queue,
-                                            .flow = flow->summary.id,
-                                            .index = flow->summary.created,
-                                            .count = is_first ? 0 : (int64_t)flow->chunk_jobs,
-                                            .data = encode_queues(flow)});
-    rc = jobq__count_if_failed(flow->queue, rc < 0 ? rc : commit_chunk(flow));
-    if (rc == 0 && (needs_coordinator || (is_last && !is_first)))
+    if (rc >= 0)
+        rc = check_capacities(flow);
+    if (has_several_chunks || needs_coordinator)
+        add_progress_event(flow, is_first, is_last);
+    if (rc >= 0)
+        rc = commit_chunk(flow);
+    jobq__count_if_failed(flow->queue, rc); /* for the metrics */
+    if (rc == 0 && (needs_coordinator || (is_last && has_several_chunks)))
         run_coordinator(flow, /* timeout_ms */ 0);
     return rc;
 }
@@ -466,8 +531,9 @@ static int write_chunk(jobq_flow *flow, bool is_last)
 static int finish_chunk(jobq_flow *flow, bool is_last)
 {
     /* A dry run still encodes the summary, because that validates the callbacks. */
-    const int rc = flow->is_dry_run ? add_summary(flow, is_last) : write_chunk(flow, is_last);
+    const int rc = flow->is_dry_run ? add_flow_records(flow, is_last) : write_chunk(flow, is_last);
 
+    /* The members of a chain or graph are reported as stored only after its last chunk. */
     if (rc == 0 && !flow->is_dry_run && (is_last || flow->summary.kind == JOBQ_FLOW_BATCH))
         flow->tracked_stored = flow->tracked_count;
     flow->is_closed |= rc < 0;

@@ -4,6 +4,9 @@
  * program that embeds this command line (jobqueue, PHP or Python). `ready_worker` is set if the
  * application has already created its worker.
  *
+ * A store's restart mark counts its restart requests. A worker remembers the mark, and stops when
+ * it changes.
+ *
  * cli->conf has the worker options from the command line, with their values in its member `s`.
  * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
  */
@@ -26,15 +29,15 @@ bool jobq_console_reloads(void)
  * the supervisor process, which restarts the worker when the file changes. */
 void jobq_console_loaded(const char *path, size_t n)
 {
-    /* The channel to the supervisor is not open yet if the application fails before it runs the
-     * command. Opening it fails if there is no supervisor. */
+    /* An application that fails while loading has not opened the channel to the supervisor yet, but
+     * its files must be watched too. Without a supervisor, jobq__channel_open returns false. */
     if (jobq__pools_is_watched() || jobq__channel_open())
         jobq__channel_send("file", path, n);
 }
 
-/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. A worker
- * that the application has already created is switched to that connection. If it uses that
- * connection anyway, nothing is changed. */
+/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. The
+ * argument also switches a ready worker to that connection. If the worker uses it already, *dsn_out
+ * is not set. */
 static int select_connection(jobq__cli *cli, const char **dsn_out)
 {
     jobq__cli_args *parsed = &cli->parsed;
@@ -49,7 +52,7 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
             return 0;
         if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
             return jobq__cli_fail(cli);
-        /* Earlier restart requests in the new store must not stop this worker. */
+        /* The mark from the old store would look like a restart request in the new one. */
         jobq_worker_set_restart_mark(worker, jobq_queue_restart_mark(worker->queue));
     }
     *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
@@ -84,10 +87,10 @@ static int check_source(const jobq__cli *cli)
                            hint);
 }
 
-/* Makes --max-jobs and --max-time count for each child process, as a framework's users expect. They
- * become --recycle-jobs and --recycle-time, and the scope "pool" stops the whole worker when a
- * child reaches one. Unlike with the original options, the other children do not idle during one
- * long job. Returns 0, or a negative number after setting the thread's error. */
+/* Makes --max-jobs and --max-time count for each child process, as a framework's users expect.
+ * --max-jobs=100 normally stops the worker after 100 jobs in total. It is rewritten to
+ * --recycle-jobs=100 --recycle-scope=pool, which stops the worker once one child has run 100 jobs.
+ * Returns 0, or a negative number after setting the thread's error. */
 static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
 {
     const jobq_conf *effective = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
@@ -120,19 +123,20 @@ static int open_without_migrating(const char *dsn, jobq_queue **out)
 /* Lets the binding load the application, and checks that its worker uses `dsn`, if one is given.
  * Returns 0, an exit code, or a negative error code that has not been printed.
  *
- * A worker stops when the store's restart mark, a count of restart requests, changes. The mark is
- * read before loading and then given to the worker, so that a request during loading is not
- * missed. If the store is unavailable, the worker reports that later. */
+ * A deployment may request a restart while the old code is still loading. The restart mark is
+ * therefore read first, and then given to the worker. If the store is unavailable, the worker
+ * reports that later. */
 static int load_application(jobq__cli *cli, const char *dsn)
 {
     jobq_queue *store = NULL;
     jobq_worker *worker = NULL;
     jobq_restart_mark mark = {-1, -1}; /* unknown */
-    int code = open_without_migrating(dsn, &store);
+    const int open_rc = open_without_migrating(dsn, &store);
+    int code;
 
     /* Without a DSN the error may not matter, because the application can choose another store. */
-    if (code < 0 && dsn)
-        return code;
+    if (open_rc < 0 && dsn)
+        return open_rc;
     if (store) {
         mark = jobq_queue_restart_mark(store);
         jobq_queue_disconnect(store);
@@ -159,8 +163,8 @@ static int run_worker(jobq__cli *cli, const char *dsn)
     if (binding->limits_per_child && binding->ready_worker &&
         apply_limits_per_child(cli->conf, binding->ready_worker) < 0)
         return jobq__cli_fail(cli);
-    cli->conf->is_work_command = true;
-    cli->conf->check_queue_names = parsed->queues.count > 0;
+    cli->conf->is_work_command = true; /* makes the option preload default to "auto" */
+    cli->conf->check_queue_names = parsed->queues.count > 0; /* look for typos in them */
     fflush(stdout);
     if (binding->load && !binding->ready_worker)
         code = load_application(cli, dsn);
@@ -193,7 +197,7 @@ static int run_with_reload(jobq__cli *cli, const char *dsn)
     if (is_file(cli->parsed.source))
         files[count++] = cli->parsed.source;
     fflush(stdout);
-    rc = jobq_pools_watch(files, count, /* ignored */ NULL, 0, &code);
+    rc = jobq_pools_watch(files, count, /* paths to ignore */ NULL, 0, &code);
     if (rc < 0)
         return jobq__cli_fail(cli);
     /* JOBQ_POOLS_SELECTED means that this is the worker process, which the supervisor started. */

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The retry policy: effective options, limits, retention, and one decision function for each
- * outcome. The delay before a retry is computed in backoff.c.
+ * The retry policy. jobq__retry_decide, at the end of this file, turns the outcome of a run, such
+ * as "timed out", into a disposition, such as "retry in 10 s". The caller then writes that to the
+ * store as a settlement. The earlier sections compute a job's options, limits and retention.
  *
- *     outcome      how an attempt ended, such as "timed out"
- *     disposition  the decision that follows from it, such as "retry in 10 s"
- *     settlement   the store write that applies the disposition
- *     snooze       postponing a job because this worker has no handler for it
- *     revision     a new payload that a framework gives to the retry; it adds one try
- *     step         a part of a handler that has a stored result and its own tries
- *     suspension   a job stops at a step to wait, and a later run continues the same attempt
- *     stall        a delivery that was cut short without using a try of the job
+ * The decision depends on the job's counters. `failures` and `crashes` use up its tries. These do
+ * not:
  *
- * A stall happens when a lease is lost before the job is known to have started, or when a step is
- * interrupted. Nothing is stored when a step begins its first try, so `stalls > 0` is also how the
- * next run learns that this try was used.
+ *     releases     the handler has put the job back into the queue
+ *     snoozes      a worker had no handler for the job, and postponed it
+ *     stalls       the worker's lease was lost before the job was known to have started
+ *     suspensions  a run ended at a step, for example to sleep; a later run continues the attempt
+ *
+ * A step is a part of a handler that has a stored result and its own tries. Nothing is stored when
+ * its first try begins. If the step "charge" then times out, the next run finds no record of it.
+ * The policy therefore also sets `stalls` to 1, which tells that run that the step has used a try.
  */
 #include "core/job/retry.h"
 
@@ -187,8 +187,9 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
         apply_push_options(policy, header, deadline_base_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0; /* unlimited: only the deadline applies */
+    /* A framework can retry a job with a new payload. Each such "revision" adds a try. */
     if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
-        policy->tries += header->extra_tries; /* one for each revision */
+        policy->tries += header->extra_tries;
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -208,10 +209,9 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
 /* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
  * last attempt determines the reason, whichever limit was reached. */
 static int reason_if_limit_reached(const jobq__policy *policy, const jobq_counters *counters,
-                                   jobq_outcome last, int64_t now_ms)
+                                   jobq_outcome last, bool past_deadline)
 {
-    bool out_of_tries = reached(policy->tries, counters->failures + counters->crashes),
-         past_deadline = is_past(policy->retry_until_at_ms, now_ms);
+    const bool out_of_tries = reached(policy->tries, counters->failures + counters->crashes);
 
     if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, counters->crashes))
         return JOBQ__REASON_NONE;
@@ -222,11 +222,26 @@ static int reason_if_limit_reached(const jobq__policy *policy, const jobq_counte
     return past_deadline ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
 }
 
+/* Like reason_if_limit_reached, for a job that is about to run again. Tries are normally checked
+ * when an attempt ends. This second check catches crashes that the store counted when it requeued a
+ * dead worker's jobs, and limits that have been lowered since. */
+static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counters *counters,
+                                  int64_t now_ms)
+{
+    /* A job that has slept in a step may continue after retry_until. See reject_late_retry. */
+    const int64_t before_any_deadline_ms = 0;
+    const bool past_deadline =
+        is_past(policy->retry_until_at_ms, counters->suspensions ? before_any_deadline_ms : now_ms);
+    const jobq_outcome presumed_last =
+        counters->crashes && !past_deadline ? JOBQ_OUTCOME_CRASHED : JOBQ_OUTCOME_FAILED;
+
+    return reason_if_limit_reached(policy, counters, presumed_last, past_deadline);
+}
+
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out)
 {
     const bool started = jobq__job_was_attempted(counters);
-    jobq_outcome last = JOBQ_OUTCOME_FAILED;
     int reason;
 
     if (is_past(policy->expires_at_ms, now_ms) && !started) {
@@ -235,15 +250,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     }
     if (!started) /* retry_until does not apply to the first attempt */
         return JOBQ__START_RUN;
-    /* This start may continue a suspended attempt, which retry_until must not end. No deadline has
-     * passed at time 0. reject_late_retry applies the deadline to such jobs instead. */
-    if (counters->suspensions)
-        now_ms = 0;
-    /* Limits are normally enforced when an attempt ends. This check catches crashes that the store
-     * counted when it requeued a dead worker's jobs, and limits that have been lowered since. */
-    if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
-        last = JOBQ_OUTCOME_CRASHED;
-    reason = reason_if_limit_reached(policy, counters, last, now_ms);
+    reason = reason_to_refuse_retry(policy, counters, now_ms);
     if (reason == JOBQ__REASON_NONE)
         return JOBQ__START_RUN;
     *reason_out = reason;
@@ -258,6 +265,7 @@ static void set_done(const jobq__policy *policy, jobq__disposition *out)
     out->keep_ms = max_ms(policy->keep_done_ms, policy->dedup_ms);
     /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
     out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
+    /* A chain, batch or graph needs the result even if the job is not kept. */
     out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
 }
 
@@ -301,13 +309,15 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
         set_done(policy, out);
 }
 
+/* With unique_scope=until_started, the job's first start releases its unique key. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
 {
     return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
 /* Whether the worker must store the start before it calls the handler. If a worker dies, only a
- * stored start counts as a crash. The extra write is made when that count matters. */
+ * stored start counts as a crash. The extra write is made only if the job has stalled before, if
+ * the option record_starts_from asks for it, or if a crash would reach tries or max_crashes. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;
@@ -355,9 +365,11 @@ static void reset_stalls_and_snoozes(decision *d)
  * handler has requested, or else after the backoff for this number of failures. */
 static void retry_or_mark_dead(decision *d, int64_t failures)
 {
-    int reason = reason_if_limit_reached(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
+    const bool past_deadline = is_past(d->policy->retry_until_at_ms, d->now_ms);
+    const int reason =
+        reason_if_limit_reached(d->policy, &d->out->counters, d->end->outcome, past_deadline);
 
-    if (reason && !d->end->is_revised) /* a revision adds a try */
+    if (reason && !d->end->is_revised) /* a retry with a new payload gets an extra try */
         mark_dead(d, reason);
     else if (d->end->delay_ms >= 0)
         schedule_retry(d, d->end->delay_ms);
@@ -366,8 +378,8 @@ static void retry_or_mark_dead(decision *d, int64_t failures)
                                                    d->policy->jitter, d->random));
 }
 
-/* False if a framework has failed the job without running it, because of an earlier attempt that is
- * already counted (cause.c). */
+/* False if a framework has failed the job without running it. For example, Laravel does so at the
+ * delivery after a crash on the last try, and that crash is already counted. */
 static bool counts_as_attempt(const decision *d)
 {
     return d->end->cause.kind != JOBQ__CAUSE_EARLIER_ATTEMPT;
@@ -421,7 +433,8 @@ static void decide_stall(decision *d)
 static void decide_release(decision *d)
 {
     reset_stalls_and_snoozes(d);
-    d->out->counters.releases += d->end->outcome == JOBQ_OUTCOME_RELEASED; /* not if throttled */
+    if (d->end->outcome == JOBQ_OUTCOME_RELEASED) /* throttling is not counted */
+        d->out->counters.releases++;
     if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
         mark_dead(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else
@@ -444,10 +457,10 @@ static void decide_interrupted_step(decision *d)
     schedule_retry(d, d->end->outcome == JOBQ_OUTCOME_STOPPED ? 0 : d->end->delay_ms);
 }
 
-/* Applies retry_until to a job that has ever been suspended: marks it dead if the retry that was
- * just decided would start after the deadline. Other jobs are checked when they start. That is not
- * possible here, because the counters do not tell a retry from the continuation of a suspended
- * attempt, which may run after the deadline. */
+/* Applies retry_until to a job that has ever been suspended. Other jobs are checked when they
+ * start. Suppose that the deadline is 12:00 and the job starts at 12:05. It may run if it is waking
+ * from a sleep, but not if it is being retried, and its counters do not say which. A retry that
+ * would start too late is therefore refused now, when it is scheduled. */
 static void reject_late_retry(decision *d)
 {
     const jobq__disposition *out = d->out;
@@ -476,9 +489,10 @@ static void decide_permanent_failure(decision *d)
     };
 
     reset_stalls_and_snoozes(d);
-    d->out->counters.failures +=
-        d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && counts_as_attempt(d);
-    /* A framework that has marked another cause has also reported the failure itself. */
+    if (d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && counts_as_attempt(d))
+        d->out->counters.failures++;
+    /* If a framework has failed the job over a timeout or an earlier crash (the other causes), it
+     * has also reported the failure. The job's `failed` callback must not repeat that. */
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
@@ -495,8 +509,7 @@ static void decide_missing_handler(decision *d)
     if (d->end->handler_exists_elsewhere) {
         /* Pause the timeout, and remember how much of it has elapsed. */
         counters->snoozed_since_ms = 0;
-        counters->snoozed_for_ms =
-            elapsed > 0 ? elapsed : 1; /* so that the job is shown as snoozed */
+        counters->snoozed_for_ms = max_ms(elapsed, 1); /* 0 would mean "not snoozed" */
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
@@ -507,8 +520,8 @@ static void decide_missing_handler(decision *d)
                          : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
-    counters->snoozed_since_ms =
-        counters->snoozed_since_ms ? counters->snoozed_since_ms : d->now_ms;
+    if (counters->snoozed_since_ms == 0)
+        counters->snoozed_since_ms = d->now_ms;
     schedule_retry(d, jobq__backoff_ms(&snooze_backoff, counters->snoozes + 1));
     counters->snoozes++;
 }

@@ -4,6 +4,11 @@
  *
  * A handler is either registered by name and version, or supplied on demand by the application's
  * resolver callback. "Resolved options" are the options of such a handler.
+ *
+ * The scheduler, which fetches jobs and hands them out, needs those options before a job starts,
+ * but cannot call the resolver. It therefore hands out the first job of each name as "unresolved".
+ * The process that receives it calls the resolver, reports the options, and returns the job
+ * unstarted. The scheduler then hands the job out again, with the options applied.
  */
 #include "worker/common/handlers.h"
 
@@ -28,27 +33,32 @@ int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_
     return -1;
 }
 
+/* Returns the index of the first handler with this name, or -1. */
+static int find_any_version(const jobq_worker *worker, jobq_slice name)
+{
+    for (size_t i = 0; i < worker->handler_count; i++)
+        if (has_name(&worker->handlers[i], name))
+            return (int)i;
+    return -1;
+}
+
 /* Returns the index of a job's handler, or -1. A job from an internal queue is a failure hook,
  * which runs a dead job's `failed` callback. It matches any version, because the dead job may have
  * failed for having an unsupported version. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version)
 {
-    int index = jobq__worker_find_handler(worker, name, version);
+    const int index = jobq__worker_find_handler(worker, name, version);
 
-    for (size_t i = 0; i < worker->handler_count && index < 0 && jobq__queue_is_internal(queue);
-         i++)
-        if (has_name(&worker->handlers[i], name))
-            index = (int)i;
+    if (index < 0 && jobq__queue_is_internal(queue))
+        return find_any_version(worker, name);
     return index;
 }
 
 jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq_slice name)
 {
-    for (size_t i = 0; i < worker->handler_count; i++)
-        if (has_name(&worker->handlers[i], name))
-            return JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-    return JOBQ_OUTCOME_UNKNOWN_NAME;
+    return find_any_version(worker, name) >= 0 ? JOBQ_OUTCOME_UNSUPPORTED_VERSION
+                                               : JOBQ_OUTCOME_UNKNOWN_NAME;
 }
 
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
@@ -104,6 +114,7 @@ bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
                            void *exception, bool requested)
 {
     const jobq_conf *handler_conf = conf_for(worker, job);
+    /* run_conf is the worker's configuration with the overrides that were passed to run(). */
     const jobq_conf *worker_conf = worker->run_conf ? worker->run_conf : worker->conf;
     const jobq_conf *dont_retry_conf =
         handler_conf && jobq__conf_is_set(handler_conf, dont_retry) ? handler_conf : worker_conf;
@@ -147,8 +158,9 @@ static bool has_subprocesses(void)
     return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-/* After a job was interrupted, its process may run further jobs only if the job stopped cleanly
- * (jobq_job_set_cooperative) and cannot have left a subprocess running. */
+/* Whether the process must be replaced after this job. A timeout or stop request that interrupts a
+ * handler may leave the application's state half updated. The process is kept only if the job has
+ * stopped cleanly (`cooperative`) and cannot have left a subprocess running. */
 bool jobq__worker_needs_restart(const jobq_job *job)
 {
     return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
@@ -161,8 +173,8 @@ void jobq_worker_expect_resolved_options(jobq_worker *worker)
 }
 
 /* Saves the options of the handler that the resolver has found for the current job. Returns 0 if
- * the handler may run, or an error code. Returns 1 if the scheduler sent the job only to learn
- * these options (policy.unresolved). The caller then hands the job back unstarted. */
+ * the handler may run, 1 if the job is unresolved and must be returned unstarted, or an error
+ * code. */
 int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                      const jobq_conf *conf)
 {
@@ -180,6 +192,6 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
     /* A child's scheduler is in another process, and reads the options from shared memory. */
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__policy_init(&jobq__slot_at(&worker->shared, worker->slot)->resolved_policy,
-                          worker->run_conf, conf, NULL, 0);
+                          worker->run_conf, conf, /* header */ NULL, /* deadline_base_ms */ 0);
     return 1;
 }

@@ -12,9 +12,12 @@
  * 3. jobq__coordination_run runs the rounds that are due. A round needs the queue's claim, a lock
  *    that expires. If another process has it, this worker tries again later.
  *
- * Only the "active" queues are considered, which leaves out idle ones in a worker with very many
- * (active.h). `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and
- * store_now_ms is on the store's clock.
+ * A job can also be ready although it needs an admission, for example if the limit was set after it
+ * was pushed. The worker notices that when it fetches the job, and blocks it instead of running it.
+ *
+ * A worker with very many queues ignores the idle ones, and the others are "active" (active.h).
+ * `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and store_now_ms is on
+ * the store's clock.
  */
 #include "worker/scheduler/coordination.h"
 
@@ -88,6 +91,12 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
     return NULL;
 }
 
+/* Makes a round due now, as if one of the queue's timers had fired. */
+static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue)
+{
+    queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+}
+
 /* Returns how many blocked jobs a round should admit, which is none if this worker will not fetch
  * from the queue. */
 static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
@@ -106,11 +115,17 @@ static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_n
                                 store_now_ms);
 }
 
+/* Whether the queue's next timer is further away than it was at the last round. */
+static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t store_now_ms)
+{
+    return queue->status.due_at_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS;
+}
+
 /* Returns the store time of the next round for a queue that has no work now, or 0 for never.
- * Normally that is when its next timer is due. A round runs earlier in two cases:
- * - A timer that was set while the store's clock was ahead is too late, and only a round corrects
- *   it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once if the
- *   time until the timer has grown, which suggests that the clock was set back.
+ * Normally that is when its next timer is due. "Periodic" rounds run earlier in two cases:
+ * - If the store's clock is set back by an hour, a timer would fire an hour late, and only a round
+ *   corrects it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once
+ *   if the worker notices the change.
  * - No exchange reports the status of a paused queue. It gets a round every MAX_PAUSED_WAIT_MS, to
  *   find work such as a cancelled batch. */
 static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
@@ -122,8 +137,7 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
 
     if (due_ms == 0 && !is_paused)
         return 0;
-    if (periodic_ms <= store_now_ms ||
-        due_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS)
+    if (periodic_ms <= store_now_ms || clock_was_set_back(queue, store_now_ms))
         return store_now_ms;
     return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
 }
@@ -190,6 +204,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
 
 /* ---- exchanges ------------------------------------------------------------------------------- */
 
+/* Keeps the queues that need a round from being ignored as idle. */
 void jobq__coordination_keep_active(jobq__scheduler *scheduler)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
@@ -223,34 +238,54 @@ static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
                jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
 }
 
-/* Makes the exchange report the status of its queues, if it fetches ordinary jobs or a poll is due.
- * This may shorten its list of queues, or set `want` (the number of jobs to fetch) to 0. */
+/* Ends the exchange's list of queues at the first one that holds up the later ones. Returns whether
+ * the list became shorter. */
+static bool omit_held_up_queues(jobq__scheduler *scheduler, jobq_exchange *exchange)
+{
+    for (size_t position = 0; position + 1 < exchange->queue_count; position++) {
+        if (holds_up_later_queues(scheduler, exchange->queues[position])) {
+            exchange->queue_count = position + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Makes the exchange report the status of queues, in one of two ways:
+ * - A fetch (exchange->want > 0) reports on the queues that it reads. A fetch of failure hooks, the
+ *   internal jobs that run `failed` callbacks, reports nothing.
+ * - A poll fetches no jobs, and reports on all active queues. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
     const int64_t poll_at_ms = scheduler->input.deadlines.status_at_ms;
 
     state->has_jobs_to_block = false;
-    /* A fetch that the first queues satisfy does not report the later ones. If a status is still
-     * too old after a fetch, this exchange therefore fetches nothing and reports all queues. */
+    /* With the queues "high" and "low", a fetch that "high" fills does not report on "low". If the
+     * last fetch has left a status overdue like that, this exchange only polls. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
 
     if (exchange->want > 0 && !scheduler->input.hooks.is_fetching) {
         state->last_fetch_ms = scheduler->now_ms;
         exchange->status = state->reports;
-        state->omitted_queues = false;
-        for (size_t i = 0; i + 1 < exchange->queue_count; i++)
-            if (holds_up_later_queues(scheduler, exchange->queues[i])) {
-                exchange->queue_count = i + 1;
-                state->omitted_queues = true;
-            }
+        state->omitted_queues = omit_held_up_queues(scheduler, exchange);
     } else if (exchange->want == 0 && poll_at_ms > 0 && scheduler->now_ms >= poll_at_ms) {
         exchange->status = state->reports;
         exchange->queues = scheduler->active->queues;
         exchange->queue_count = scheduler->active->queue_count;
         state->last_fetch_ms = 0;
     }
+}
+
+/* Whether the end of `job` may let a round admit a job that must run before the prefetched ones.
+ * Suppose that only "report" jobs have a limit, which makes the queue SELECTIVE, and that they have
+ * a high priority. While one runs, the worker prefetches other jobs, but the next report must go
+ * first. This does not apply to a job that was pushed with the option `group`. */
+static bool may_unblock_urgent_job(const jobq__coordinated_queue *queue, const jobq_record *job)
+{
+    return queue->status.flags & JOBQ_QUEUE_SELECTIVE && job && job->priority > 0 &&
+           !jobq__group_is_visible(job->group);
 }
 
 /* Schedules a round if the write that was just made for a job (its "settlement") concerns the
@@ -266,16 +301,39 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
         return;
 
     /* The store has logged this job's outcome for the coordinator without waking another worker.
-     * This one must therefore run the next round, even if the exchange did not report the queue's
-     * status. */
+     * This worker must therefore run the next round, even if the exchange did not report the
+     * queue's status. */
     jobq__active_add(scheduler, (size_t)(queue - scheduler->coordination->queues));
-    queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
-    /* A SELECTIVE queue limits or pauses only some of its jobs, so the worker may have prefetched
-     * others. If this job has a raised priority and was pushed without a group, the round may admit
-     * one like it, which must run before them. */
-    if (queue->status.flags & JOBQ_QUEUE_SELECTIVE && inflight->record &&
-        inflight->record->priority > 0 && !jobq__group_is_visible(inflight->record->group))
+    request_round(scheduler, queue);
+    if (may_unblock_urgent_job(queue, inflight->record))
         scheduler->coordination->expects_urgent_job = true;
+}
+
+/* Saves what the exchange has shown about exchange->queues[position]. */
+static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchange, size_t position)
+{
+    jobq__coordinated_queue *queue = find_queue(scheduler, exchange->queues[position]);
+    const jobq_queue_status *report = &exchange->status[position];
+    const jobq__queue_demand *measured = &scheduler->coordination->demands[position];
+
+    if (!queue)
+        return;
+    if (exchange->want > 0) {
+        queue->demand = measured->demand;
+        /* While jobs of priority 5 fill the fetches, admitting a less urgent one is useless. */
+        queue->min_priority = measured->min_priority;
+    }
+    if (report->reported || exchange->want == 0)
+        queue->reported_ms = scheduler->now_ms;
+    if (!report->reported)
+        return;
+
+    queue->status = *report;
+    if (measured->to_block > 0) {
+        /* Some fetched jobs need an admission. If the fetch was full, more are probably ready. */
+        scheduler->coordination->has_jobs_to_block = true;
+        queue->must_block_ready_jobs |= exchange->out->count == exchange->want;
+    }
 }
 
 /* Saves the status and the demand of each queue after an exchange. Returns true if the fetch left
@@ -287,27 +345,8 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
     if (!exchange->status)
         return false;
     jobq__demand_measure(exchange, state->demands);
-    for (size_t i = 0; i < exchange->queue_count; i++) {
-        jobq__coordinated_queue *queue = find_queue(scheduler, exchange->queues[i]);
-        const jobq_queue_status *report = &exchange->status[i];
-
-        if (!queue)
-            continue;
-        if (exchange->want > 0) {
-            queue->demand = state->demands[i].demand;
-            queue->min_priority = state->demands[i].min_priority;
-        }
-        if (report->reported || exchange->want == 0)
-            queue->reported_ms = scheduler->now_ms;
-        if (!report->reported)
-            continue;
-        queue->status = *report;
-        /* `to_block` counts fetched jobs that are subject to a limit but were never admitted. If
-         * the fetch was full, the queue probably has more of them. */
-        state->has_jobs_to_block |= state->demands[i].to_block > 0;
-        queue->must_block_ready_jobs |=
-            state->demands[i].to_block > 0 && exchange->out->count == exchange->want;
-    }
+    for (size_t position = 0; position < exchange->queue_count; position++)
+        record_queue(scheduler, exchange, position);
     return exchange->want > 0 && state->omitted_queues &&
            !holds_up_later_queues(scheduler, exchange->queues[exchange->queue_count - 1]);
 }
@@ -337,12 +376,13 @@ static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     int rc;
 
-    queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    request_round(scheduler, queue);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__block_ready_jobs(scheduler->store, scheduler->id, scheduler->settings->lease_ms,
                                 scheduler->queues[i], scheduler->metrics);
     if (rc < 0)
         scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
+    /* A positive result means that another batch should follow. */
     queue->must_block_ready_jobs = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
     return rc < 0 ? rc : 0;
 }
@@ -355,14 +395,14 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
-/* Runs no round of the queue for `ms`. `is_shared` means that the store has recorded the delay too.
- * Otherwise it keeps reporting that a round is needed, so the worker must poll instead of waiting
- * on the store. */
+/* Runs no round of the queue for `ms`. `store_knows` means that the store has recorded the delay
+ * too. If it has not, every wait on the store would end at once because a round is due, so the
+ * worker polls meanwhile. */
 static void delay_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
-                         bool is_shared)
+                         bool store_knows)
 {
     queue->retry_at_ms = scheduler->now_ms + ms;
-    if (!is_shared && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
+    if (!store_knows && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
         scheduler->coordination->poll_until_ms = queue->retry_at_ms;
 }
 
@@ -396,25 +436,33 @@ static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queu
     }
 }
 
-/* Updates what is known about the queue after a round whose changes were stored, and prepares the
- * worker for the jobs that the round has made ready (round->added). */
-static void apply_round_result(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
+/* Prepares the worker to fetch the jobs that a committed round has made ready. queue->status must
+ * still be the status from before the round. */
+static void prepare_next_fetch(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
                                const jobq__round_params *round)
 {
-    /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
-     * the queues after this one, which were omitted from fetches, may have jobs. */
-    if (round->added > 0 || (queue->status.flags | round->status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
+    const bool made_jobs_ready = round->added > 0;
+    const bool had_runnable = queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+    const bool has_runnable = round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+
+    /* Jobs that are still runnable are admitted only after a fetch has shown a demand for them. A
+     * queue that had runnable jobs has held up the later queues, which may have jobs waiting. */
+    if (made_jobs_ready || has_runnable || had_runnable)
         jobq__scheduler_request_fetch(scheduler);
-    if (round->added > 0 || round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-        round->min_priority > 0)
+    if (made_jobs_ready || has_runnable || round->min_priority > 0)
         queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
-    if (round->added > 0)
+    if (made_jobs_ready)
         scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
     requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
+}
 
+/* Saves the queue's status after a committed round. */
+static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
+                         const jobq__round_params *round)
+{
     queue->status = round->status;
     if (queue->must_block_ready_jobs)
-        queue->status.due_at_ms = round->now_ms;
+        queue->status.due_at_ms = round->now_ms; /* come back at once for the next batch */
     queue->round_store_ms = round->now_ms;
     queue->timer_distance_ms =
         round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
@@ -452,12 +500,13 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     jobq__scheduler_set_clock(scheduler, round.now_ms);
     queue->round_ended_ms = scheduler->now_ms;
     if (round.found_lock) /* another transaction has locked a job that the round needs */
-        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_shared */ false);
-    if (!round.committed) {
+        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* store_knows */ false);
+    if (!round.committed) { /* another process has the claim */
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return true;
     }
-    apply_round_result(scheduler, queue, &round);
+    prepare_next_fetch(scheduler, queue, &round);
+    record_round(scheduler, queue, &round);
     return true;
 }
 

@@ -16,8 +16,9 @@
 -- advances flows (chains, batches and graphs of jobs). A job with a group, such as a customer, is
 -- blocked until the coordinator admits it, that is, makes it ready.
 --
--- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
--- and doc/reference/glossary.md the terms.
+-- `@.job` is jobqueue_job in the store's schema. Names in braces are constants or SQL fragments
+-- (see queries/common.sql). RANKS is 20, the number of values of job.rank. LANE_MAX is the maximum
+-- length of a stored group name.
 
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
 CREATE TABLE @.schema_version (
@@ -27,12 +28,16 @@ CREATE TABLE @.schema_version (
 
 -- One row per job. The narrow tables from `ready` to `reserved` record where a live job is, so that
 -- reserving a job does not rewrite this row.
+--
+-- At most one live job of a queue owns a unique key. Another job with that key can wait until the
+-- owner releases it. The waiting job is the owner's "successor".
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     available_at bigint NOT NULL,
     enqueued_at bigint NOT NULL,
     version int NOT NULL,
-    -- 2 * (9 - priority), plus 1 unless the job is admitted. Ascending order is delivery order.
+    -- Lower ranks are delivered first. Each priority has two: 0 and 1 for priority 9, down to 18
+    -- and 19 for priority 0. A job that the coordinator has admitted gets the lower of the two.
     rank smallint NOT NULL,
     -- LIVE (ready, delayed, blocked or reserved), DONE or DEAD.
     state smallint NOT NULL DEFAULT {LIVE},
@@ -52,19 +57,20 @@ CREATE TABLE @.job (
     journaled boolean NOT NULL DEFAULT false,
     -- Relative deadlines count from the last manual retry or replacement. NULL means enqueued_at.
     deadline_base bigint,
-    -- NULL counters mean 0. `deliveries` and `fence` do not include the current reservation. The
-    -- fence counts deliveries too, but is never reset. A stall is a delivery whose lease expired
-    -- before the job started. A snooze postpones a job for which the worker has no handler. A
-    -- suspension is a run that ended to wait for a time, a signal or child jobs.
+    -- NULL counters mean 0. `deliveries` does not include the current reservation.
     deliveries bigint,
     failures bigint,
     crashes bigint,
     releases bigint,
+    -- Deliveries whose lease expired before the job started.
     stalls bigint,
+    -- How often, since when and for how long the job was postponed for lack of a handler.
     snoozes bigint,
     snoozed_since bigint,
     snoozed_for bigint,
+    -- Runs that ended to wait for a time, a signal or child jobs.
     suspensions bigint,
+    -- A fencing token for handlers. It counts like `deliveries`, but is never reset.
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint CHECK (died_at >= 0),
@@ -86,8 +92,9 @@ CREATE TABLE @.job (
     name text COLLATE "C" NOT NULL,
     unique_key bytea,
     group_name bytea,
-    -- The key of the attachment whose write ends the job's delay.
+    -- While the job waits, as for a signal: the key in `attachment` whose arrival wakes it.
     awaited bytea,
+    -- The encoded options that only workers read, such as `tries`, and the payload.
     header bytea,
     body bytea,
     -- Repeats the constraints of `blocked`. Jobs are copied there in batches, where one invalid
@@ -100,6 +107,7 @@ CREATE UNIQUE INDEX jobqueue_job_unique ON @.job (queue, unique_key)
     WHERE unique_key IS NOT NULL AND state = {LIVE} AND predecessor IS NULL;
 CREATE INDEX jobqueue_job_expiry ON @.job (keep_until) WHERE keep_until IS NOT NULL;
 CREATE INDEX jobqueue_job_done_by_queue ON @.job (queue, seq) WHERE state = {DONE};
+-- Live jobs that have failed, crashed or been suspended, for the list of retrying jobs.
 CREATE INDEX jobqueue_job_retrying ON @.job (queue, seq) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_queue_dead ON @.job (queue, reason, died_at, seq)
     WHERE died_at IS NOT NULL;
@@ -200,6 +208,7 @@ CREATE TABLE @.worker (
     -- The deliveries that count as crashed if the lease expires.
     running_seq bigint[],
     running_nonce bigint[],
+    -- The worker's description of itself. Lists, such as `queues`, have one item per line.
     host text,
     pid bigint,
     queues text,
@@ -222,9 +231,10 @@ CREATE UNLOGGED TABLE @.listener (
 ) WITH (fillfactor = 50);
 CREATE INDEX jobqueue_listener_key ON @.listener (key);
 
--- Workers resume scanning `ready` where they left off, until the queue's epoch changes
--- (scan_start.c). It is incremented when a job becomes ready before that position. The epoch is the
--- sum of the queue's rows, so that a transaction which finds all of them locked can add its own.
+-- To skip deleted rows, a worker resumes scanning `ready` where it left off (scan_start.c). If a
+-- job becomes ready before that position, the queue's epoch is incremented, and workers start over.
+-- The epoch is the sum of the queue's rows here. A transaction that finds all of them locked can
+-- thus insert another row instead of waiting.
 CREATE TABLE @.scan_epoch (
     queue text COLLATE "C",
     txid bigint,
@@ -232,8 +242,8 @@ CREATE TABLE @.scan_epoch (
     PRIMARY KEY (queue, txid)
 ) WITH (fillfactor = 50);
 
--- At most one row. Pause, resume, restart and cancel requests increment `version`. Only restarts
--- increment `generation`.
+-- At most one row, from which workers learn of requests. Pause, resume, restart and cancel requests
+-- increment `version`. Only restarts increment `generation`.
 CREATE TABLE @.control (
     id boolean PRIMARY KEY DEFAULT true CHECK (id),
     version bigint NOT NULL CHECK (version BETWEEN 0 AND 1::bigint << 47),
@@ -241,12 +251,14 @@ CREATE TABLE @.control (
 ) WITH (fillfactor = 10);
 
 -- An empty name pauses all queues. `until` is 0 for a pause without a time limit.
+-- `attribution` says who paused the queue and why.
 CREATE TABLE @.pause (queue text COLLATE "C" PRIMARY KEY, until bigint NOT NULL, attribution bytea);
 
 -- The maximum number of jobs in a queue. 0 means explicitly unlimited.
 CREATE TABLE @.capacity (queue text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
 
--- Changes to the number of jobs in a queue that has a capacity. See functions/capacity.sql.
+-- Changes to the number of jobs in a queue that has a capacity. A `counted` row corrects their sum
+-- to an actual count, which is not repeated before valid_until. See functions/capacity.sql.
 CREATE UNLOGGED TABLE @.size_delta (
     queue text COLLATE "C" NOT NULL,
     delta bigint NOT NULL CHECK (delta BETWEEN -1::bigint << 47 AND 1::bigint << 47),
@@ -255,8 +267,8 @@ CREATE UNLOGGED TABLE @.size_delta (
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 CREATE INDEX jobqueue_size_delta_queue ON @.size_delta (queue);
 
--- The activity log: metrics, recent jobs and past backlogs. The columns are the members of
--- jobq_activity.
+-- The activity log: metrics, recent jobs and past backlogs. `kind` determines what the sums and
+-- `peak` measure (core/activity.h). `weight` is what a row counts towards the log's size limits.
 CREATE TABLE @.activity (
     kind bigint NOT NULL,
     at bigint NOT NULL,
@@ -282,17 +294,19 @@ CREATE TABLE @.kv (
 ) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
 -- Events that the coordinator has yet to process, such as the end of a job, or an arrival:
--- job_count jobs of a group have become blocked. The columns are the fields of jobq_journal_entry,
--- where NULL means 0. `txid` is the transaction that wrote the entry. `is_arrival` repeats what
--- `kind` says, so that a query selects an index by using one column or the other.
+-- job_count jobs of a group have become blocked. A NULL number means 0. `txid` is the transaction
+-- that wrote the entry. `is_arrival` repeats what `kind` says: a query tests `is_arrival` to use
+-- the primary key, and `kind` to use a partial index.
 CREATE TABLE @.journal (
     txid bigint NOT NULL DEFAULT txid_current(),
     seq bigint GENERATED ALWAYS AS IDENTITY,
     job_count bigint,
+    -- A number that the driver only hands back to the coordinator.
     mark bigint,
     -- For an arrival, the earliest available_at of its jobs.
     first_available_at bigint,
     kind smallint NOT NULL CHECK (kind BETWEEN 0 AND 255),
+    -- For a change of one job: job.admission before and after, what happened, and job.reason.
     old_admission smallint,
     new_admission smallint,
     event smallint,
@@ -328,8 +342,9 @@ CREATE TABLE @.coordinator (
     wake_at bigint NOT NULL,
     -- When to count the blocked jobs of recount_groups again. See admit() in functions/kv.sql.
     recount_at bigint,
-    -- With pending_txids, where scans of the journal start. See functions/journal.sql.
+    -- Each unprocessed row of `journal` has at least this txid, or one of pending_txids.
     floor_txid bigint NOT NULL,
+    -- JOBQ_QUEUE_* flags, which tell workers, for example, that the queue has a limit.
     flags int NOT NULL,
     queue text COLLATE "C" NOT NULL,
     pending_txids bigint[],

@@ -10,6 +10,7 @@ rate limits in the store, jobqueue's database. It then runs in one of two ways:
 - With --pool=solo or --processes=0, the main process runs the tasks itself.
 
 In both, the main process starts the Node, which runs Celery's bootsteps and timers (see _node.py).
+_run_one() runs a single task, without a Node. `self._core` is the worker of the C library.
 """
 from __future__ import annotations
 
@@ -20,7 +21,6 @@ import signal
 import socket
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -95,16 +95,16 @@ class CeleryWorker(Worker):
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
         self._set_up(_settings.as_names(queues))
-        queues = self._served_queues()
-        self._core.configure(_settings.worker_options(self, len(queues)) | self._pool_options)
+        served = self._served_queues()
+        self._core.configure(_settings.worker_options(self, len(served)) | self._pool_options)
         self._register_tasks()
         self._node = Node(self)
         try:
             if not self._core.is_spawned():
-                self._store_settings(queues)
+                self._store_settings(served)
                 self.before_start()
             self._core.set_master_timer(self._on_master_timer)
-            code = super()._run_worker(queues, overrides, output)
+            code = super()._run_worker(served, overrides, output)
         finally:  # not reached in a child
             self._core.set_master_timer(None)
             self._node.stop()
@@ -144,7 +144,8 @@ class CeleryWorker(Worker):
         signals.celeryd_after_setup.send(self.hostname, instance=self, conf=app.conf)
         if options.get("task_events"):
             app.conf.worker_send_task_events = True
-        # _start_node() warns that events are not sent, so the transport need not repeat that.
+        # jobqueue does not send Celery's monitoring events. If the application asks for them,
+        # _start_node() logs a warning. This flag avoids a second one when an event is dropped.
         app._has_warned_of_events = _settings.asks_for_events(app.conf)
 
     def _served_queues(self) -> list[str]:
@@ -160,6 +161,11 @@ class CeleryWorker(Worker):
             errors = self._register_schedules()
         if errors:
             raise ValueError("\n  ".join(["jobqueue cannot run this Celery application:", *errors]))
+        self._register_celery_tasks()
+        self._register_jobqueue_tasks()
+        self._has_registered_tasks = True
+
+    def _register_celery_tasks(self) -> None:
         for name, task in sorted(self.app.tasks.items()):
             handler = TaskHandler(self, task)
             timeout = float(task.time_limit) if task.time_limit else None
@@ -169,11 +175,11 @@ class CeleryWorker(Worker):
                 name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
             )
 
-        # The task modules may also contain functions with @jobqueue.task.
+    def _register_jobqueue_tasks(self) -> None:
+        """Registers the functions with @jobqueue.task in Celery's task modules."""
         names = {handler.name for handler in self._handlers}
         modules = filter(None, map(sys.modules.get, sorted(self.app.loader.task_modules)))
         self.register(*(task for task in find_tasks(modules) if task.name not in names))
-        self._has_registered_tasks = True
 
     def _register_schedules(self) -> list[str]:
         """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
@@ -186,19 +192,21 @@ class CeleryWorker(Worker):
                 errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
         return errors
 
-    def _store_settings(self, queues: list[str], is_retry: bool = False) -> None:
-        """Saves the rate limits in the store, and notes there whether a result backend exists.
+    def _store_settings(self, queues: list[str]) -> None:
+        """Saves the rate limits in the store, and notes there whether a result backend exists."""
+        try:
+            self._store_rate_limits(queues)
+            note_result_backend(self.app)
+            self._remove_former_rate_limits(queues)
+        except StoreError:
+            self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
 
-        While the store is unavailable, a timer repeats this call. A repetition uses the store only
-        once the worker is ready, so that the main process does not block on it.
-        """
-        if not is_retry or self.ready():
-            with suppress(StoreError):
-                self._store_rate_limits(queues)
-                note_result_backend(self.app)
-                self._remove_former_rate_limits(queues)
-                return
-        self.timer.call_after(0.1, self._store_settings, (queues, True))
+    def _store_settings_when_ready(self, queues: list[str]) -> None:
+        """Tries again once the store is back. An earlier try could block the main process."""
+        if self.ready():
+            self._store_settings(queues)
+        else:
+            self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
 
     def _store_rate_limits(self, queues: list[str]) -> None:
         """Saves each task's rate_limit as a limit of `rate` starts in `per` seconds.
@@ -233,6 +241,7 @@ class CeleryWorker(Worker):
         for warning in _settings.find_warnings(self.app, self._runs_beat):
             log.warning("%s", warning)
         if _settings.is_redis(self.app.conf.broker_read_url):
+            # Warn of tasks that remain in the broker which Celery used before jobqueue.
             check = BacklogCheck(self.app, self._served_queues())
             check.run()
             self.timer.call_repeatedly(CHECK_SECONDS, check.run)
@@ -248,9 +257,20 @@ class CeleryWorker(Worker):
         if not self._node.has_started:
             self._update_hostname()
             self._start_node(self._node)
-        else:  # not in the first call, when a connection would keep children from being forked
+        else:
+            # Answering `celery inspect ping` connects to the broker. That waits for the second
+            # call, because a master with an open connection would decide not to fork its children.
             self._node.answer_pings()
         return self._node.run_timers()
+
+    def _should_redirect_stdouts(self) -> bool:
+        """Returns whether the output of tasks goes to the log, as in Celery's worker."""
+        runs_single_task = not self._node
+        # --processes=0 is meant for debuggers, which need the real standard output.
+        may_use_debugger = not self._is_child and self.pool_cls != "solo"
+        if runs_single_task or may_use_debugger or self._has_custom_logging:
+            return False
+        return bool(self.app.conf.worker_redirect_stdouts)
 
     def _on_child_started(self, event: Event) -> None:
         """Prepares a process that runs tasks: a child, or a main process that has no children."""
@@ -260,14 +280,12 @@ class CeleryWorker(Worker):
         if self._is_child:
             multiprocessing.current_process().name = f"ForkPoolWorker-{os.getpid()}"  # for the log
             app.on_after_fork.send(app)
-        # --processes=0 is meant for debuggers, which need the real standard output.
-        may_use_debugger = not self._is_child and self.pool_cls != "solo"
-        if self._node and not may_use_debugger:
-            if app.conf.worker_redirect_stdouts and not self._has_custom_logging:
-                app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
+        if self._should_redirect_stdouts():
+            app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
         app.loader.init_worker_process()
         signals.worker_process_init.send(None)
         if self._node and not self._is_child:
+            # There is no master whose loop could drive the Node, so a thread does that.
             self._start_node(self._node)
             self._node.answer_pings()
             self._node.start_timer_thread()

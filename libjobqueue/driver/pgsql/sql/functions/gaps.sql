@@ -27,8 +27,14 @@ $$;
 
 -- ---- keys ---------------------------------------------------------------------------------------
 
--- Returns the key at which a scan from `first_key` can start. The queue's row of `coordinator`
--- lists the gaps: there is no key from gap_starts[i] (inclusive) to gap_ends[i] (exclusive).
+-- The state lists the gaps of `kv`: there is no key from gap_starts[i] (inclusive) to gap_ends[i]
+-- (exclusive).
+--
+-- A producer adds keys without the queue's lock, for example to create a batch. A gap that was
+-- recorded over its uncommitted key would hide that key. An advisory lock prevents this: producers
+-- share it (has_key_in_gap()), and find_key_gaps() needs it exclusively.
+
+-- Returns the end of the gap that starts at this key, or the key itself if there is no such gap.
 CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$
     SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
@@ -41,28 +47,26 @@ CREATE OR REPLACE FUNCTION @.find_key_gaps(
 DECLARE
     max_gaps CONSTANT int := 8;
     started timestamptz;
-    first_key bytea;
+    gap_end bytea;
     gap int;
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
         -- This search only measures the time.
         PERFORM @.first_key(state, range_starts[i], range_ends[i]);
-        -- A producer can add keys without the queue's lock, and may be adding one where the gap
-        -- would be. The search is therefore repeated under an advisory lock that excludes such
-        -- writers (see has_key_in_gap()). Only READ COMMITTED gives that second search a new
-        -- snapshot.
+        -- A producer may commit a key just after that search, so the search is repeated under the
+        -- advisory lock. Only under READ COMMITTED would the second search see that key.
         CONTINUE WHEN NOT @.were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
-        first_key := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+        gap_end := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
 
         -- Replace the range's gap or append one. If the list is full, replace the last gap.
         gap := coalesce(array_position(state.gap_starts, range_starts[i]),
             least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
         state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
             || state.gap_starts[gap + 1:];
-        state.gap_ends := state.gap_ends[:gap - 1] || first_key || state.gap_ends[gap + 1:];
+        state.gap_ends := state.gap_ends[:gap - 1] || gap_end || state.gap_ends[gap + 1:];
     END LOOP;
 END $$;
 
@@ -103,19 +107,22 @@ END $$;
 
 -- ---- blocked jobs -------------------------------------------------------------------------------
 
--- `blocked` is sorted by group, place (which encodes the priority), available_at and seq. A group
--- has at most one gap, at the start of one place.
+-- `blocked` is sorted by group (such as a customer), place, available_at and seq. `place` encodes
+-- the priority, and is always less than RANKS. A group has at most one gap, a row of `blocked_gap`.
+-- The row (place 19, 10:05, seq 700) says that place 19 has no job before (10:05, seq 700).
 --
--- A transaction that blocks jobs cannot shrink the gap, because it must not lock shared rows.
--- It writes an arrival instead: a row of the table `journal` that has the group and the jobs'
--- earliest available_at.
+-- Suppose that a transaction then blocks a job of that place which has been available since 10:02.
+-- It cannot shrink the gap, because it must not lock shared rows. It writes an "arrival" instead: a
+-- row of the table `journal` with the group and the time 10:02. Before the coordinator next takes
+-- jobs, shrink_blocked_gaps() moves the end of the gap back to 10:02.
 
 -- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. The two halves
 -- of the UNION read the rows before and after the gap. Without a gap, the first half reads all
 -- rows.
 --
--- A read-only caller passes the earliest available_at of the group's arrivals as arrived_at, and
--- the gap is treated as ending before that time. The planner inlines this function.
+-- A read-only caller cannot shrink the gap first. It passes the time of the group's earliest
+-- arrival as arrived_at, and the gap is treated as ending before that time. The planner inlines
+-- this function.
 CREATE OR REPLACE FUNCTION @.scan_blocked(
     queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
 ) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
@@ -162,7 +169,7 @@ END $$;
 
 -- Returns the earliest available_at of each group's arrivals. is_incomplete means that there were
 -- too many arrivals to read. The planner inlines this function. The txid parameters say where the
--- journal's unprocessed rows start.
+-- journal's unprocessed rows start, and `true` makes scan_journal() return only arrivals.
 CREATE OR REPLACE FUNCTION @.earliest_arrivals(
     queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals int DEFAULT 2000
 ) RETURNS TABLE (group_name bytea, available_at bigint, is_incomplete boolean)
