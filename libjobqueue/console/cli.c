@@ -20,6 +20,21 @@
 #include "util/str.h"
 #include "worker/worker.h"
 
+static int create_queue(jobq__cli *cli, const char *dsn)
+{
+    if (jobq_queue_new(dsn, NULL, &cli->queue) < 0)
+        return jobq__cli_fail(cli);
+    cli->owns_queue = true;
+    return 0;
+}
+
+static void release_queue(jobq__cli *cli)
+{
+    if (cli->owns_queue)
+        jobq_queue_free(cli->queue);
+    cli->owns_queue = false;
+}
+
 /* Whether the store is a file that does not exist, although its directory does. The driver reports
  * a missing directory itself. */
 static bool store_is_missing(jobq__cli *cli)
@@ -34,31 +49,47 @@ static bool store_is_missing(jobq__cli *cli)
     return access(directory, X_OK) == 0;
 }
 
-/* Applies cli->if_missing if the store is a file that does not exist. Read-only commands must not
- * create the file, because the path may be misspelled. Most of them print a notice and read from an
- * empty in-memory store instead. Monitoring commands fail, because an empty store would look
- * healthy. */
+/* Replaces cli->queue with an empty in-memory store, which is displayed as `dsn`. */
+static int substitute_empty_store(jobq__cli *cli, const char *dsn)
+{
+    cli->display_dsn = dsn;
+    release_queue(cli);
+    return create_queue(cli, "memory:");
+}
+
+static bool may_create_store(const jobq__cli *cli)
+{
+    /* A service such as the dashboard may start before the workers have created the file. It may
+     * create the file itself, but only if the user has given a DSN. */
+    if (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT)
+        return !cli->queue->store->is_default;
+    return cli->if_missing == JOBQ__IF_MISSING_WARN;
+}
+
+/* If the store is a file that does not exist, does what the command has chosen in cli->if_missing:
+ *
+ * - CREATE and WARN let the driver create the file, silently or with a notice.
+ * - EMPTY reads from an empty store instead. Read-only commands must not create the file, because
+ *   the path may be misspelled.
+ * - FAIL is for monitoring commands, to which an empty store would look healthy. */
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
-    const bool may_create =
-        cli->if_missing == JOBQ__IF_MISSING_WARN ||
-        (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT && !store->is_default);
     const char *dsn, *message;
 
-    cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
-    if (!cli->store_missing)
+    cli->store_missing = false;
+    if (cli->if_missing == JOBQ__IF_MISSING_CREATE || !store_is_missing(cli))
         return 0;
     dsn = jobq__cli_format(cli, "%s:%s", store->driver->name, store->file);
-    if (may_create) {
+    if (may_create_store(cli)) {
         /* The store prints its own message if it is the default one (no DSN was given), or if the
          * option `migrate` forbids creating it. */
         if (store->config.migrate && !store->is_default)
             jobq__cli_notice(cli, "creating a new store at %s", dsn);
-        cli->store_missing = false;
         return 0;
     }
 
+    cli->store_missing = true;
     message = jobq__cli_format(cli,
                                "there is no store at %s; select another with JOBQUEUE_DSN, "
                                "or create it with \"%s migrate\"",
@@ -66,11 +97,7 @@ static int handle_missing_store(jobq__cli *cli)
     if (cli->if_missing != JOBQ__IF_MISSING_EMPTY) /* treated as a wrong --dsn */
         return jobq__cli_usage(cli, "%s", message);
     jobq__cli_notice(cli, "%s", message);
-    cli->display_dsn = dsn;
-    if (cli->owns_queue)
-        jobq_queue_free(cli->queue);
-    cli->owns_queue = jobq_queue_new("memory:", NULL, &cli->queue) == 0;
-    return cli->owns_queue ? 0 : jobq__cli_fail(cli);
+    return substitute_empty_store(cli, dsn);
 }
 
 /* Tells the library where to look for the full form of --name. For example, "resume" looks only
@@ -87,8 +114,8 @@ static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
                                   .queue = parsed->filter.queue,
                                   .use = is_action ? JOBQ_NAME_FOR_ACTION : JOBQ_NAME_FOR_LIST};
 
-    /* The command is pause, resume or limit, and a "rule" is a pause or a limit. If the command
-     * names a single queue, only that one is searched. */
+    /* "pause", "resume" and "limit" keep --name in `selector`, and add or remove a rule (a pause or
+     * a limit). If the command names a single queue, only that queue is searched. */
     if (parsed->args.count == 1 && !strchr(parsed->args.items[0], ','))
         lookup.queue = parsed->args.items[0];
     if (parsed->remove)
@@ -117,8 +144,8 @@ static int resolve_name(jobq__cli *cli)
     return rc < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* Whether the i-th positional argument is an id. The command's usage line tells: all arguments are
- * for "ID...", and the first is for "ID". */
+/* Whether the i-th positional argument is an id, according to the command's usage line. "ID..."
+ * means that all arguments are ids, and "ID" that the first one is. */
 static bool is_id_argument(const jobq__cli *cli, size_t i)
 {
     const char *syntax = cli->command->arguments;
@@ -157,16 +184,14 @@ int jobq__cli_open(jobq__cli *cli)
 {
     int code;
 
-    if (cli->owns_queue)
-        jobq_queue_free(cli->queue);
-    cli->owns_queue = false;
+    release_queue(cli);
     /* If the host program passed in a worker that it had already created, use its store. */
     if (cli->binding.ready_worker) {
         cli->queue = cli->binding.ready_worker->queue;
-    } else if (jobq_queue_new(cli->parsed.dsn, NULL, &cli->queue) < 0) {
-        return jobq__cli_fail(cli);
     } else {
-        cli->owns_queue = true;
+        code = create_queue(cli, cli->parsed.dsn);
+        if (code)
+            return code;
     }
     cli->display_dsn = jobq_queue_dsn(cli->queue);
     code = handle_missing_store(cli);

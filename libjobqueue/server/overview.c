@@ -102,7 +102,7 @@ static void write_activity(jobq__json *json, const jobq_metrics *metrics)
 
 /* The data behind a series: per-minute metrics in any order, and the backlog of each minute. */
 typedef struct {
-    const jobq_metrics *minutes;
+    const jobq_metrics *metrics;
     size_t count;
     const jobq__backlogs *backlogs;
 } series_source;
@@ -130,9 +130,21 @@ static int read_backlogs(jobq__request *request, const char *name, time_axis axi
     return rc;
 }
 
-/* Writes the chart's point for an interval, and adds its metrics to `total`. `backlog` is the
- * current count if the interval includes the present. For a past interval it is -1, and the point
- * shows the last backlog that workers recorded in it, or null if they recorded none. */
+/* Returns the last backlog that workers recorded in an interval, or -1 if they recorded nothing. */
+static int64_t last_recorded_backlog(const jobq__backlogs *backlogs, int64_t first_minute,
+                                     int64_t last_minute)
+{
+    for (int64_t minute = last_minute; minute >= first_minute; minute--) {
+        const int64_t backlog = backlogs->values[minute - backlogs->first_minute];
+
+        if (backlog >= 0)
+            return backlog;
+    }
+    return -1;
+}
+
+/* Writes the chart's point for an interval, and adds its metrics to `total`. A negative `backlog`
+ * is unknown. */
 static void write_point(jobq__json *json, const series_source *source, int64_t first_minute,
                         int64_t last_minute, int64_t backlog, jobq_metrics *total)
 {
@@ -140,10 +152,8 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     jobq_metrics sum = {0};
 
     for (size_t i = 0; i < source->count; i++)
-        if (source->minutes[i].at_ms >= from_ms && source->minutes[i].at_ms <= to_ms)
-            jobq__metrics_sum(&sum, &source->minutes[i]);
-    for (int64_t minute = last_minute; backlog < 0 && minute >= first_minute; minute--)
-        backlog = source->backlogs->values[minute - source->backlogs->first_minute];
+        if (source->metrics[i].at_ms >= from_ms && source->metrics[i].at_ms <= to_ms)
+            jobq__metrics_sum(&sum, &source->metrics[i]);
     jobq__metrics_sum(total, &sum);
 
     jobq__json_open(json, NULL, '{');
@@ -154,6 +164,23 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
         jobq__json_int(json, "backlog", backlog);
     write_activity(json, &sum);
     jobq__json_close(json, '}');
+}
+
+/* Writes all points of the chart, and adds their metrics to `total`. */
+static void write_series(jobq__json *json, const series_source *source, time_axis axis,
+                         int64_t current_backlog, jobq_metrics *total)
+{
+    jobq__json_open(json, "series", '[');
+    for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step) {
+        const int64_t last = first + axis.step - 1;
+        const bool includes_now = last >= axis.current_minute;
+        const int64_t backlog = includes_now && current_backlog >= 0
+                                    ? current_backlog
+                                    : last_recorded_backlog(source->backlogs, first, last);
+
+        write_point(json, source, first, last, backlog, total);
+    }
+    jobq__json_close(json, ']');
 }
 
 /* Whether a job of the queue is running or has recently finished. This reveals workers that do not
@@ -181,8 +208,10 @@ static bool is_unserved(const jobq__queue_sample *queue)
            !has_recent_work(queue) && !queue->stats[JOBQ_STAT_PAUSED];
 }
 
-/* Writes `served`. The list of workers decides if one of them names the queue, or if all of them
- * name their queues. Otherwise the queue's activity decides, and null means that it is unknown. */
+/* Writes `served`. Workers normally announce their queues, which gives an exact answer. If no
+ * worker has announced this queue, but some worker's queues are unknown, the answer is inferred
+ * from the queue's activity. It is null if the activity proves nothing, as for a long-empty
+ * queue. */
 void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const char *name)
 {
     const jobq__queue_sample *queue = jobq__snapshot_find(snapshot, name);
@@ -210,12 +239,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
         if (is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
-    jobq__json_open(json, "series", '[');
-    for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step)
-        write_point(json, source, first, first + axis.step - 1,
-                    first + axis.step > axis.current_minute ? stats[JOBQ_STAT_BACKLOG] : -1,
-                    &total);
-    jobq__json_close(json, ']');
+    write_series(json, source, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
     jobq__json_int(json, "queues", queues);
@@ -232,49 +256,63 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_close(json, '}');
 }
 
+/* Reads the length of the charts' period from the request. */
+static int read_period(jobq__request *request, int64_t *minutes)
+{
+    const int rc = jobq__request_minutes(request, minutes);
+
+    if (rc == 0 && *minutes != 60 && *minutes != 360 && *minutes != 1440)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "minutes must be 60, 360 or 1440, got %lld", (long long)*minutes);
+    return rc;
+}
+
+/* The dashboard opens with the overview. This starts computing the slow replies of its other pages,
+ * so that they are ready when the user gets there. */
+static void prepare_other_pages(jobq__server *server)
+{
+    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
+        jobq__background_start_if_due(server, (jobq__background_kind)kind);
+}
+
 /* Replies with the charts of the last hour, 6 hours or day, for one queue or for all. */
 static int get_overview(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");
     const jobq__snapshot *snapshot;
-    jobq_metrics *per_minute = NULL;
+    jobq_metrics *queue_metrics = NULL;
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
     time_axis axis;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
-    int rc = jobq__request_minutes(request, &minutes);
+    int rc = read_period(request, &minutes);
 
-    if (rc == 0 && minutes != 60 && minutes != 360 && minutes != 1440)
-        rc = jobq__request_fail(request, 400, "invalid_argument",
-                                "minutes must be 60, 360 or 1440, got %lld", (long long)minutes);
     /* To save memory, the snapshot has a day of metrics only for the sum of all queues. Those of
      * one queue are read from the store, which takes the same time however many jobs it has. */
     if (rc == 0 && name)
-        rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &per_minute, &count);
+        rc =
+            jobq_queue_metrics(request->queue, name, strlen(name), minutes, &queue_metrics, &count);
     axis = choose_axis(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, axis, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
-        jobq_metrics_free(per_minute);
+        jobq_metrics_free(queue_metrics);
         return rc;
     }
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
         const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const series_source one = {per_minute, count, &backlogs};
+        const series_source one = {queue_metrics, count, &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one : &all, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
         jobq__sampler_unlock(request->server->sampler);
     }
-    jobq_metrics_free(per_minute);
+    jobq_metrics_free(queue_metrics);
     jobq_limits_free(pauses);
-    /* The dashboard opens with the overview. Start computing the slow replies of its other pages
-     * now, so that they are ready when the user gets there. */
-    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
-        jobq__background_start_if_due(request->server, (jobq__background_kind)kind);
+    prepare_other_pages(request->server);
     return snapshot ? 0 : JOBQ_ECONNECT;
 }
 
@@ -311,7 +349,7 @@ static int list_queues(jobq__request *request)
     const char *last = NULL;
     const jobq__snapshot *snapshot;
     const int limit = jobq__api_limit(request);
-    int64_t total = 0, after_cursor = 0;
+    int64_t total = 0, matches_after_cursor = 0;
 
     if (limit < 0)
         return JOBQ_EINVAL;
@@ -328,8 +366,8 @@ static int list_queues(jobq__request *request)
         total++;
         if (after && strcmp(queue->name, after) <= 0)
             continue;
-        after_cursor++;
-        if (after_cursor > limit)
+        matches_after_cursor++;
+        if (matches_after_cursor > limit)
             continue;
         write_queue(request->json, snapshot, queue);
         last = queue->name;
@@ -337,7 +375,7 @@ static int list_queues(jobq__request *request)
 
     jobq__json_close(request->json, ']');
     jobq__json_int(request->json, "total", total);
-    jobq__json_string(request->json, "next", after_cursor > limit ? last : NULL);
+    jobq__json_string(request->json, "next", matches_after_cursor > limit ? last : NULL);
     write_sample_time(request->json, snapshot);
     jobq__sampler_unlock(request->server->sampler);
     return 0;

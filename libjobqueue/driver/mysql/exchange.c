@@ -8,9 +8,9 @@
  * jobs at once. If that matches too few rows (a mismatch), for example because a lease was lost,
  * the transaction is rolled back and the jobs are settled one by one.
  *
- * Both paths also read a mysql_status: the server's time, the worker's record, and whether jobs are
- * ready or due. exchange->status is a separate output for each queue, which says when its limits,
- * schedules and workflows next need processing.
+ * Both paths append the reserved jobs to exchange->out. They
+ * also read a mysql_status: the server's time, the worker's record, and whether jobs are ready or
+ * due.
  */
 #include "driver/mysql/exchange.h"
 
@@ -25,9 +25,11 @@ static bool wants_jobs(const jobq_exchange *exchange)
     return exchange->want > 0 && exchange->queue_count > 0;
 }
 
-/* Whether settling must fail at once on a locked row. For that, store->no_wait selects a lock
- * timeout of 0 on MariaDB, and NOWAIT on MySQL. Reserving must keep its timeout: with 0, MariaDB
- * fails the commit of a transaction in which SKIP LOCKED has skipped a row. */
+/* Whether settling must fail at once if another transaction has locked a job's row.
+ *
+ * Setting store->no_wait does that, with NOWAIT on MySQL and a lock timeout of 0 on MariaDB. The
+ * slow path clears it again before reserving: with a timeout of 0, MariaDB fails the commit of a
+ * transaction in which SKIP LOCKED has skipped a row. */
 static bool settles_without_lock_wait(const jobq_exchange *exchange)
 {
     return exchange->skip_locked && exchange->settle_count > 0;
@@ -38,6 +40,34 @@ static bool has_reserved_jobs(const exchange_call *call)
     return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
 }
 
+static bool requeues_any_job(const jobq_exchange *exchange)
+{
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
+            return true;
+    return false;
+}
+
+/* Stores the list of jobs that the worker has started, which count as crashed if it dies. */
+static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64_t worker)
+{
+    const int rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
+                                   ARGS(int_arg(worker), bytes_arg(jobq__running_bytes(exchange))));
+
+    exchange->running_stored = rc == 0 && store->matched_rows > 0;
+    return rc;
+}
+
+/* Settling a job can add an event to its queue's journal, for example to advance the job's batch.
+ * This tells the worker to process such events now, through the per-queue output
+ * exchange->status. */
+static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
+{
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
+        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
+            mark_due(&exchange->status[i], now_ms);
+}
+
 /* Starts the slow path's transaction and leaves it open. Returns 0, SETTLE_MISMATCH or an error. */
 static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
@@ -46,28 +76,23 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
 
     /* Jobs that were rescued from a dead worker wait in a state of their own, which is scanned only
      * if any_rescued is set. Requeuing may put a job back into that state. */
-    for (size_t i = 0; i < exchange->settle_count; i++)
-        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
-            status->any_rescued = true;
+    if (requeues_any_job(exchange))
+        status->any_rescued = true;
 
-    /* Stores the list of jobs that the worker has started. This comes first so that the worker's
-     * row is locked before its jobs, in the same order as maintenance locks them. */
+    /* The worker's row must be locked before its jobs, the order in which maintenance locks
+     * them. */
+    exchange->running_stored = false;
     if (rc == 0 && exchange->running_count)
-        rc = jobq__mysql_run(
-            store, SQL_RUNNING_LIST_SET,
-            ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(exchange))));
-    exchange->running_stored = rc == 0 && exchange->running_count && store->matched_rows > 0;
+        rc = store_running_list(store, exchange, status->worker);
 
     store->no_wait = settles_without_lock_wait(exchange);
     rc = rc ? rc : jobq__mysql_settle(store, exchange, status, call->one_by_one);
     store->no_wait = false;
+    if (rc != 0)
+        return rc;
 
-    /* The settlements may have caused job events that limits or flows must process. The status was
-     * read before that, so it does not say so yet. */
-    for (size_t i = 0; exchange->status && i < exchange->queue_count && rc == 0; i++)
-        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
-            mark_due(&exchange->status[i], status->now_ms);
-    return rc == 0 && wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : rc;
+    report_new_journal_events(store, exchange, status->now_ms);
+    return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
 }
 
 static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *status)
@@ -91,22 +116,33 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
     return rc;
 }
 
+/* Returns the total payload size of the jobs that this exchange has reserved so far. */
+static size_t reserved_bytes(const exchange_call *call)
+{
+    const jobq_record *job = call->start.last ? call->start.last->next : call->exchange->out->first;
+    size_t bytes = 0;
+
+    for (; job; job = job->next)
+        bytes += job->body.n;
+    return bytes;
+}
+
 /* Reserves the jobs beyond the fast path's limit, in a second transaction. Errors are ignored,
  * because the fast path has already committed. */
 static void reserve_more(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
     jobq_exchange more = *call->exchange;
     const jobq__sql_batch_end before = jobq__sql_end_of_batch(more.out);
-    const jobq_record *job = call->start.last ? call->start.last->next : more.out->first;
     struct jobq_error saved;
     int rc;
 
-    /* Subtract what the fast path has reserved from the limits. A want_bytes of 0 means no
-     * limit. */
-    for (; job; job = job->next)
-        more.want_bytes -= more.want_bytes > job->body.n ? job->body.n : more.want_bytes;
-    if (call->exchange->want_bytes && !more.want_bytes)
-        return;
+    if (more.want_bytes) { /* 0 means no limit */
+        const size_t used_bytes = reserved_bytes(call);
+
+        if (used_bytes >= more.want_bytes)
+            return;
+        more.want_bytes -= used_bytes;
+    }
     more.settle_count = 0;
     more.want -= store->reserved_count;
 
@@ -184,6 +220,8 @@ static void report_status(jobq_exchange *exchange, const mysql_status *status)
     }
 }
 
+/* One try of the exchange. After an error such as a deadlock, jobq__mysql_run_operation calls this
+ * again if store->should_retry is set. */
 static int run_exchange(mysql_store *store, void *context)
 {
     exchange_call *call = context;
@@ -191,7 +229,7 @@ static int run_exchange(mysql_store *store, void *context)
     mysql_status status = {0};
     int rc;
 
-    jobq__sql_truncate_batch(exchange->out, call->start);
+    jobq__sql_truncate_batch(exchange->out, call->start); /* drops the jobs of a failed try */
     if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, exchange))
         rc = run_fast_path_or_fall_back(store, call, &status);
     else
@@ -203,8 +241,8 @@ static int run_exchange(mysql_store *store, void *context)
         rc = detect_locked_jobs(store, call, &status);
     if (rc == 0)
         report_status(exchange, &status);
-    /* A retry must not store committed outcomes again, and a locked row is the caller's to
-     * handle. */
+    /* Do not retry if the outcomes are already committed, or if a job is locked. In the second case
+     * the caller settles the other jobs without the locked one. */
     if (exchange->settled || exchange->found_lock)
         store->should_retry = false;
     return rc;
@@ -223,7 +261,9 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
     exchange->settled |= rc == 0;
     if (rc < 0)
         jobq__sql_truncate_batch(exchange->out, call.start);
-    /* After any activity or error, the next wait starts with the shortest polling interval. */
+
+    /* The polling interval grows while the worker waits for jobs. Any activity or error resets it
+     * to 0, and the worker counts as active until a wait raises it again. */
     if (rc < 0 || exchange->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
     jobq__mysql_prepare_next_wait(store, exchange, rc, /* active */ store->poll_interval_ms == 0);

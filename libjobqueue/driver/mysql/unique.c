@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace the job that owns a unique key, as debouncing does. If the owner is still
- * waiting, it is overwritten. If it is reserved or has attachments (saved progress or signals), the
- * new job becomes its successor and receives the key when the owner releases it. Further pushes
- * overwrite the successor.
+ * Pushes that replace the job that owns a unique key, as debouncing does. For example, an
+ * application pushes "reindex product 7" after every edit:
+ *
+ * - If the earlier job, the key's owner, is still waiting, it is overwritten.
+ * - If the owner has started, the new job becomes its successor, and receives the key when the
+ *   owner releases it. A job has started if it is reserved or has attachments (saved progress or
+ *   signals).
+ * - If there is a successor already, the successor is overwritten.
  *
  * The owner's has_successor column tells the transaction that ends it to pass the key on. The
  * owner's row is always locked before the successor's.
@@ -29,8 +33,13 @@ typedef struct {
     char id[JOBQ_ID_SIZE];
 } keyed_job;
 
+static bool has_started(const keyed_job *job)
+{
+    return job->state >= SQL_FIRST_WORKER || job->has_attachments;
+}
+
 /* Looks up the owner and the successor of the item's key. It locks nothing, because locks taken
- * through the index on the unique key would break the lock order. */
+ * through the index on the unique key could deadlock with other transactions. */
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
@@ -98,15 +107,18 @@ static int update_without_journal(mysql_store *store, const char *sql, const mys
 {
     int rc;
 
-    store->in_doubt = !store->in_transaction; /* a lost reply may hide an autocommit */
+    /* Outside a transaction, the UPDATE commits by itself. in_doubt says that it may therefore have
+     * taken effect even if the connection fails before the reply. */
+    store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, sql, args);
     store->in_doubt = false;
     return rc < 0 ? rc : store->matched_rows > 0;
 }
 
-/* Gives `job` the item's payload and options, and deletes its attachments. Returns 1 if the job was
- * replaced, 0 if its state has changed since the lookup, or an error. */
-static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
+/* Runs `sql`, an UPDATE that gives `job` the item's payload and options. Returns 1, 0 if the job
+ * has changed since the lookup, or an error. */
+static int update_job(mysql_store *store, const jobq_push *item, const keyed_job *job,
+                      const char *sql)
 {
     const bool uses_journal = job->has_group || item->group.p;
     const mysql_arg *args = ARGS(
@@ -115,22 +127,54 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
         int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
         int_arg(item->max_wait_ms), bytes_arg(item->group), int_arg(uses_journal),
         int_arg(job->has_attachments), int_arg(item->tracked), bytes_arg(item->queue));
+
+    return uses_journal ? update_with_journal(store, job->seq, sql, args)
+                        : update_without_journal(store, sql, args);
+}
+
+/* Like update_job, but also deletes the old payload's attachments in the same transaction. */
+static int update_job_and_delete_attachments(mysql_store *store, const jobq_push *item,
+                                             const keyed_job *job, const char *sql)
+{
+    int rc = jobq__mysql_begin(store);
+
+    if (rc < 0)
+        return rc;
+    rc = update_job(store, item, job, sql);
+    if (rc <= 0)
+        return rc;
+    rc = jobq__mysql_delete_attachments(store, job->seq);
+    return rc < 0 ? rc : 1;
+}
+
+/* Replaces `job` with the item. Returns 1 if item->result is final, 0 if a concurrent change
+ * requires another lookup, or an error. */
+static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
+{
     int rc;
 
     yield_to_workers(store, job);
-    rc = job->has_attachments ? jobq__mysql_begin(store) : 0;
-    if (rc < 0)
-        return rc;
-    rc = uses_journal ? update_with_journal(store, job->seq, sql, args)
-                      : update_without_journal(store, sql, args);
+    rc = job->has_attachments ? update_job_and_delete_attachments(store, item, job, sql)
+                              : update_job(store, item, job, sql);
     if (rc <= 0)
-        return rc;
-    rc = job->has_attachments ? jobq__mysql_delete_attachments(store, job->seq) : 0;
-    if (rc < 0)
         return rc;
     memcpy(item->key_owner, job->id, sizeof(item->key_owner));
     item->result = JOBQ_PUSH_REPLACED;
     return 1;
+}
+
+/* Begins a transaction and locks the owner, so that it cannot end before its successor is stored.
+ * Returns 1, 0 if the job has released the key or is waiting again since the lookup, or an
+ * error. */
+static int lock_started_owner(mysql_store *store, int64_t seq, jobq_slice queue)
+{
+    int64_t is_started_owner = 0;
+    int rc = jobq__mysql_begin(store);
+
+    if (rc == 0)
+        rc = jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK,
+                                     ARGS(int_arg(seq), bytes_arg(queue)), &is_started_owner, 1);
+    return rc < 0 ? rc : is_started_owner != 0;
 }
 
 /* Stores the item as a new job that waits for the key. Returns 1 if item->result is final, 0 if a
@@ -138,27 +182,24 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
 static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_capacity)
 {
     mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};
-    const mysql_arg *owner = ARGS(int_arg(owner_seq));
-    int64_t has_started = 0;
     int rc;
 
-    item->result = JOBQ_EFULL;
+    item->result = JOBQ_EFULL; /* unlike overwriting, adding a job needs room in the queue */
     if (!has_capacity)
         return 1;
-    /* The lock keeps the owner from being acknowledged until its successor is stored. */
-    rc = jobq__mysql_begin(store);
-    if (rc == 0)
-        rc = jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK,
-                                     ARGS(*owner, bytes_arg(item->queue)), &has_started, 1);
-    if (rc < 0 || !has_started)
-        return rc < 0 ? rc : 0;
+    rc = lock_started_owner(store, owner_seq, item->queue);
+    if (rc <= 0)
+        return rc;
+
     jobq__mysql_job_args(store, item, args);
     rc = jobq__mysql_run(store, SQL_INSERT_SUCCESSOR, args);
-    if (rc == JOBQ_EEXISTS) /* a concurrent push stored the same id, or another successor */
+    /* A concurrent push has stored the same id or another successor. If the id is in use, the item
+     * is rejected. Otherwise the lookup is repeated. */
+    if (rc == JOBQ_EEXISTS)
         return jobq__mysql_reject_or_free_id(store, item);
     if (rc < 0)
         return jobq__mysql_handle_insert_error(store, rc);
-    rc = jobq__mysql_run(store, SQL_KEY_OWNER_FLAG_SUCCESSOR, owner);
+    rc = jobq__mysql_run(store, SQL_KEY_OWNER_FLAG_SUCCESSOR, ARGS(int_arg(owner_seq)));
     if (rc < 0)
         return rc;
     memcpy(item->key_owner, item->id.p, item->id.n);
@@ -181,7 +222,7 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
             return rc;
         if (successor.seq)
             rc = overwrite(store, item, &successor, SQL_SUCCESSOR_REPLACE);
-        else if (owner.state >= SQL_FIRST_WORKER || owner.has_attachments)
+        else if (has_started(&owner))
             rc = add_successor(store, item, owner.seq, has_capacity);
         else
             rc = overwrite(store, item, &owner, SQL_KEY_OWNER_REPLACE);

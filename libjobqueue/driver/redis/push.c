@@ -7,10 +7,12 @@
  * delays, unique keys and guards (the application's conditions for a push).
  *
  * A job must be findable by its id alone. An id that the library generated (`fresh_id`) normally
- * contains a hash of the queue name, its tag. Any other id needs a route, an entry that maps it to
- * its queue. To register is to store the routes and add the queue to the list of queues. On a
- * single server the push script does that. On a Cluster those keys are in another hash slot, so the
- * client registers first.
+ * contains a hash of the queue name, its tag. Any other id, such as the custom id "invoice-7",
+ * needs a route: an entry that maps the id to its queue.
+ *
+ * Registering a job stores its route and adds its queue to the list of queues. On a single server
+ * the push script does that. On a Cluster those keys are in another hash slot, so the client must
+ * register before it pushes. store_items(), near the end, chooses among these paths.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -51,22 +53,42 @@ static void add_registrations(rds_store *store, const jobq_push *items, size_t n
             jobq__redis_add_registration(store, items[i].queue, items[i].id);
 }
 
-/* Whether route i names another queue than the one to which its id is being pushed. */
+/* Whether route i names another queue than the one to which its id is being pushed. `custom` has
+ * the items whose ids were looked up, and route i belongs to the item at id_index[i]. */
 static bool is_in_other_queue(const rds_routes *routes, size_t i, jobq_push *const *custom)
 {
     return !jobq__slice_equal(custom[routes->id_index[i]]->queue, routes->queues.names[i]);
 }
 
-/* Registers the items, and sets the result JOBQ_EEXISTS for custom ids that exist in other queues.
- * A route can be stale, so its queue is asked whether it still has the job. Generated ids are not
- * looked up, because one node serves these lookups for the whole Cluster. */
+/* Sets the result JOBQ_EEXISTS for the items whose id exists in another queue. A route can outlive
+ * its job, so the route's queue is asked whether it still has the job. */
+static int reject_ids_in_other_queues(rds_store *store, const rds_routes *routes,
+                                      jobq_push *const *custom)
+{
+    rds_reply **replies;
+    int rc;
+
+    for (size_t i = 0; i < routes->queues.count; i++)
+        if (is_in_other_queue(routes, i, custom)) {
+            jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes->queues.names[i], 1,
+                                     /* argc */ 1);
+            jobq__redis_add_slice(&store->conn, custom[routes->id_index[i]]->id);
+        }
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
+    for (size_t i = 0; i < routes->queues.count && rc == 0; i++)
+        if (is_in_other_queue(routes, i, custom) && (*replies++)->integer)
+            custom[routes->id_index[i]]->result = JOBQ_EEXISTS;
+    return rc;
+}
+
+/* Registers the items, and rejects custom ids that other queues use. Generated ids are not looked
+ * up, because one node serves these lookups for the whole Cluster. */
 static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size_t n)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, n);
     jobq_push **custom = RDS_NEW_ARRAY(store, jobq_push *, n);
     size_t custom_count = 0;
     rds_routes routes = {0};
-    rds_reply **replies;
     int rc;
 
     if (!ids || !custom)
@@ -82,17 +104,7 @@ static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size
     if (rc < 0)
         return rc;
 
-    for (size_t i = 0; i < routes.queues.count; i++)
-        if (is_in_other_queue(&routes, i, custom)) {
-            jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1,
-                                     /* argc */ 1);
-            jobq__redis_add_slice(&store->conn, ids[routes.id_index[i]]);
-        }
-    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
-    for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
-        if (is_in_other_queue(&routes, i, custom) && (*replies++)->integer)
-            custom[routes.id_index[i]]->result = JOBQ_EEXISTS;
-    return rc;
+    return reject_ids_in_other_queues(store, &routes, custom);
 }
 
 /* ---- pushes with checks ---------------------------------------------------------------------- */
@@ -161,31 +173,38 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
     return 0;
 }
 
-static bool share_script(const rds_store *store, const jobq_push *a, const jobq_push *b)
+static bool belong_in_same_call(const rds_store *store, const jobq_push *a, const jobq_push *b)
 {
     return !store->cluster || jobq__slice_equal(a->queue, b->queue);
 }
 
+static bool has_call_for(const rds_store *store, const push_call *calls, size_t count,
+                         const jobq_push *item)
+{
+    for (size_t c = 0; c < count; c++)
+        if (belong_in_same_call(store, calls[c].items[0], item))
+            return true;
+    return false;
+}
+
 /* Distributes the items that have not been rejected yet over script calls, preserving their order.
- * The calls point into `sorted`. Returns the number of calls. */
+ * `sorted` is memory for n pointers, which holds the calls' lists of items. Returns the number of
+ * calls. */
 static size_t split_into_calls(const rds_store *store, jobq_push *items, size_t n, push_call *calls,
                                jobq_push **sorted)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        size_t c = 0;
+        push_call call = {.items = sorted};
 
-        while (c < count && !share_script(store, calls[c].items[0], &items[i]))
-            c++;
-        if (c < count || items[i].result != 0)
-            continue; /* the item is already in a call, or rejected */
-
-        calls[count++].items = sorted;
+        if (items[i].result != 0 || has_call_for(store, calls, count, &items[i]))
+            continue;
         for (size_t k = i; k < n; k++)
-            if (items[k].result == 0 && share_script(store, &items[i], &items[k]))
-                sorted[calls[c].count++] = &items[k];
-        sorted += calls[c].count;
+            if (items[k].result == 0 && belong_in_same_call(store, &items[i], &items[k]))
+                call.items[call.count++] = &items[k];
+        sorted += call.count;
+        calls[count++] = call;
     }
     return count;
 }
@@ -195,23 +214,31 @@ static bool is_delayed(const jobq_push *item)
     return item->at_ms > 0 || item->delay_ms > 0;
 }
 
+/* Maintenance makes a delayed job ready when it is due. On a Cluster the script cannot schedule
+ * maintenance, so the client does if the call delays or replaces a job. */
+static void schedule_maintenance_if_needed(rds_store *store, const push_call *call)
+{
+    for (size_t i = 0; i < call->count; i++) {
+        const jobq_push *item = call->items[i];
+
+        if (is_delayed(item) || item->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
+            jobq__redis_schedule_maintenance(store, item->queue);
+            return;
+        }
+    }
+}
+
 /* Pipelines the push scripts, followed by at most one further command for each. */
 static void add_calls(rds_store *store, const push_call *calls, size_t count, bool registered)
 {
     for (size_t c = 0; c < count; c++)
         jobq__redis_add_checked_push(store, calls[c].items, calls[c].count, registered);
-    /* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */
     for (size_t c = 0; c < count && store->cluster; c++)
-        for (size_t i = 0; i < calls[c].count; i++)
-            if (is_delayed(calls[c].items[i]) ||
-                calls[c].items[i]->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
-                jobq__redis_schedule_maintenance(store, calls[c].items[i]->queue);
-                break;
-            }
+        schedule_maintenance_if_needed(store, &calls[c]);
 }
 
 /* Stores the items with push_checked.lua. On a Cluster, returns RDS_NOT_STORED if the queue is new
- * and the caller has not `registered` it. */
+ * and the caller has not `registered` it. A single server ignores `registered`. */
 static int push_checked(rds_store *store, jobq_push *items, size_t n, bool registered)
 {
     push_call *calls = RDS_NEW_ARRAY(store, push_call, n);
@@ -280,7 +307,7 @@ static bool are_ordinary(const jobq_push *items, size_t n)
 
 /* Stores the items with push.lua, which replies with the number that fit into the queue. Returns 0,
  * an error, or RDS_NOT_STORED if push_checked.lua must take over. */
-static int push_plain(rds_store *store, jobq_push *items, size_t n)
+static int push_ordinary(rds_store *store, jobq_push *items, size_t n)
 {
     rds_reply *reply;
     int rc;
@@ -303,6 +330,8 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
         items[i].result = JOBQ_EFULL;
     return 0;
 }
+
+/* ---- batches on a Cluster -------------------------------------------------------------------- */
 
 /* Two jobs with the same id may go to different Cluster nodes, which cannot detect the duplicate,
  * so such a batch is pushed one job at a time. */
@@ -328,6 +357,8 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
     }
     return rc;
 }
+
+/* ---- replication ----------------------------------------------------------------------------- */
 
 /* Waits until enough replicas have the writes to the queue's server, or returns JOBQ_EUNKNOWN.
  *
@@ -365,23 +396,31 @@ static int wait_for_all_replicas(rds_store *store, const jobq_push *items, size_
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i++)
-        if (i == 0 || !share_script(store, &items[i], &items[i - 1]))
+        if (i == 0 || !belong_in_same_call(store, &items[i], &items[i - 1]))
             rc = jobq__redis_wait_for_replicas(store, items[i].queue,
                                                jobq__redis_replica_timeout_ms(store));
     return rc;
 }
 
-/* Tries a single script call without registering first. If that does not apply or returns
- * RDS_NOT_STORED, falls back to the general way. */
+/* ---- choosing the path ----------------------------------------------------------------------- */
+
+/* Handles the common batches with one script call, on the assumption that their queue exists.
+ * Returns RDS_NOT_STORED for any other batch, or if the script declines, as it may for a new
+ * queue. */
+static int try_single_call(rds_store *store, jobq_push *items, size_t n)
+{
+    if (are_tagged_for_one_queue(items, n))
+        return are_ordinary(items, n) ? push_ordinary(store, items, n)
+                                      : push_checked(store, items, n, /* registered */ false);
+    if (can_check_ids_together(store, items, n) && are_ordinary(items, n))
+        return push_ordinary(store, items, n);
+    return RDS_NOT_STORED;
+}
+
 static int store_items(rds_store *store, jobq_push *items, size_t n)
 {
-    const bool are_tagged = are_tagged_for_one_queue(items, n);
-    int rc = RDS_NOT_STORED;
+    int rc = try_single_call(store, items, n);
 
-    if ((are_tagged || can_check_ids_together(store, items, n)) && are_ordinary(items, n))
-        rc = push_plain(store, items, n);
-    else if (are_tagged)
-        rc = push_checked(store, items, n, /* registered */ false);
     if (rc != RDS_NOT_STORED)
         return rc;
 

@@ -6,10 +6,12 @@
  * Both ring buffers are in the child's slot (ipc/shm.h), the memory that it shares with the
  * dispatcher process, which talks to the store, and the master process, which enforces timeouts.
  *
- * A running job has two records, both at the index job->concurrency_slot: an attempt, which is
- * private, and a run entry, which the other processes read. Later jobs reuse them. Shared data is
- * therefore tagged with the delivery number, which identifies one reservation of a job. For
- * example, the log belongs to a job only if run->log_delivery equals its number. 0 means no job.
+ * A child may run several jobs at once. Each has two records at the index job->concurrency_slot: an
+ * attempt, which is private, and a run entry, which the other processes read.
+ *
+ * Later jobs reuse a run entry without clearing it. Each part of the entry is therefore tagged with
+ * a delivery number, which identifies one reservation of a job (0 means no job). For example, if
+ * delivery 8 is running and run->log_delivery is 7, the log is left over from an earlier job.
  */
 #include <string.h>
 #include <sys/ioctl.h>
@@ -66,8 +68,10 @@ static jobq__log_ring *log_of(const jobq_job *job)
     return jobq__slot_log(child_of(job)->slot, job->concurrency_slot);
 }
 
-/* ---- running and settling -------------------------------------------------------------------- */
+/* ---- attempts -------------------------------------------------------------------------------- */
 
+/* A job can join running jobs only if all of them allow concurrency, and neither the child's limit
+ * nor the new job's own limit has been reached. */
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message)
 {
     return child->running == 0 ||
@@ -83,6 +87,7 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
 
     while (child->attempts[i].delivery_number)
         i++;
+    /* runs_used tells the other processes how many run entries they must examine. */
     if (i >= atomic_load_explicit(&child->slot->runs_used, memory_order_relaxed))
         atomic_store(&child->slot->runs_used, i + 1);
     child->exclusive = message->concurrency <= 1;
@@ -97,6 +102,8 @@ static void release_attempt(struct jobq__child *child, jobq__child_attempt *atte
     if (attempt->payload.n > PAYLOAD_RETAINED_MAX) /* bounds memory use at high concurrency */
         jobq__buf_free(&attempt->payload);
 }
+
+/* ---- settling -------------------------------------------------------------------------------- */
 
 /* Waits for n bytes in the result ring. The dispatcher frees space only after it has stored the
  * results, so this wait can last as long as a store outage. Returns NULL if the worker is exiting
@@ -114,9 +121,12 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
     }
 }
 
-/* Sends the dispatcher one message: `result`, the encoded error, the result data (unless it is in
- * the overflow buffer) and the job's log. The log is copied, because the next job may overwrite it.
- * It is omitted for a successful job that the store will not keep. */
+/* Sends the dispatcher one message with this layout:
+ *
+ *     *result | encoded error | result data | the job's log
+ *
+ * Result data that is too large for the ring is left out, and passed in a separate overflow buffer.
+ * The log is left out for a successful job that the store will not keep. */
 static void write_result(const jobq_job *job, jobq__result_message *result)
 {
     const jobq_worker *worker = job->owner;
@@ -134,17 +144,18 @@ static void write_result(const jobq_job *job, jobq__result_message *result)
     result->log_n = (uint32_t)log.text.n;
     result->log_dropped = log.dropped;
     memcpy(buffer, result, sizeof(*result));
-    memcpy(buffer + n - log.text.n, text, log.text.n);
     if (result->job_error_n)
         memcpy(buffer + sizeof(*result), child->job_error.p, result->job_error_n);
     if (inline_result_n)
         memcpy(buffer + sizeof(*result) + result->job_error_n, child->result_data.p,
                inline_result_n);
+    memcpy(buffer + n - log.text.n, text, log.text.n);
     jobq__ring_publish(&child->slot->results, n);
 }
 
-/* Recycles the child if the job may have left it in an unknown state. Returns whether it did. */
-static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outcome outcome)
+/* Recycles the child (has it exit and be replaced) if the job may have left the process in an
+ * unknown state. Returns whether the child was recycled. */
+static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job)
 {
     const struct jobq__child *child = worker->child;
 
@@ -154,9 +165,11 @@ static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_out
         jobq__child_recycle(worker, "a job was interrupted");
         return true;
     }
-    if (outcome == JOBQ_OUTCOME_CLEANUP_FAILED)
+    if (job->handler_outcome == JOBQ_OUTCOME_CLEANUP_FAILED) {
         jobq__child_recycle(worker, "a deferred cleanup failed");
-    return outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
+        return true;
+    }
+    return false;
 }
 
 /* With JSON output, the master reads this child's stdout from a pipe and labels it with
@@ -172,6 +185,48 @@ static void wait_until_output_is_read(jobq__slot *slot)
         usleep(OUTPUT_POLL_US);
     }
     slot->output_job_id[0] = '\0';
+}
+
+/* Adds what the dispatcher needs, besides the outcome, to decide what becomes of the job.
+ * jobq__result_message describes the fields. */
+static void describe_attempt(const jobq_job *job, uint64_t delivery_number,
+                             jobq__result_message *result)
+{
+    result->has_reset_limits = job->has_reset_counters;
+    result->in_step = job->running_step != NULL;
+    result->cause = job->cause;
+    result->has_done_statement =
+        atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
+}
+
+/* Adds the run time and resource usage to `result`, and counts the job. Usage is measured for the
+ * whole process, so it is known only for a job that ran alone. */
+static void account_for_run(const jobq_job *job, int64_t now_us, jobq__result_message *result)
+{
+    const struct jobq__child *child = child_of(job);
+
+    result->ran_us = now_us - attempt_of(job)->started_us;
+    if (child->exclusive)
+        result->usage = jobq__usage_end(&child->slot->meter, now_us);
+    if (!is_failure_hook(job))
+        atomic_fetch_add(&child->slot->jobs_run, 1);
+}
+
+/* Encodes the error and the result data into the child's buffers, and sets their sizes in `result`.
+ * The data is either a successful job's return value or a revision: a new payload for the retry. */
+static void encode_error_and_data(jobq_job *job, jobq_outcome outcome, jobq__result_message *result)
+{
+    jobq_worker *worker = job->owner;
+    struct jobq__child *child = worker->child;
+
+    if (!jobq__job_error_is_empty(&job->job_error)) {
+        jobq__job_error_write(&child->job_error, &job->job_error);
+        result->job_error_n = (uint32_t)child->job_error.n;
+    }
+    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
+        jobq__child_encode_result(worker, job, result);
+    else if (jobq__job_revision(job, outcome).p)
+        jobq__child_encode_revision(worker, job, result);
 }
 
 /* Reports the job's outcome to the dispatcher and frees its attempt.
@@ -197,33 +252,16 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
 
     atomic_store(&run_of(job)->delivery_number, 0);
-    result.has_reset_limits = job->has_reset_counters;
-    result.in_step = job->running_step != NULL; /* steps: see reset_limits */
-    result.cause = job->cause;
-    result.has_done_statement =
-        atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
-    if (jobq__outcome_was_started(outcome)) {
-        result.ran_us = now_us - attempt_of(job)->started_us;
-        if (child->exclusive)
-            result.usage = jobq__usage_end(&slot->meter, now_us);
-        if (!is_failure_hook(job))
-            atomic_fetch_add(&slot->jobs_run, 1);
-    }
+    describe_attempt(job, delivery_number, &result);
+    if (jobq__outcome_was_started(outcome))
+        account_for_run(job, now_us, &result);
 
     /* after_exit makes the dispatcher store the outcome only once this process is gone. */
-    result.after_exit = recycle_if_unsafe(worker, job, job->handler_outcome);
+    result.after_exit = recycle_if_unsafe(worker, job);
     jobq__child_restore_stdio(worker);
     jobq__child_recycle_if_at_limit(worker, result.ended_mono_ms);
 
-    if (!jobq__job_error_is_empty(&job->job_error)) {
-        jobq__job_error_write(&child->job_error, &job->job_error);
-        result.job_error_n = (uint32_t)child->job_error.n;
-    }
-    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
-        jobq__child_encode_result(worker, job, &result);
-    else if (jobq__job_revision(job, outcome).p) /* a new payload for the retry */
-        jobq__child_encode_revision(worker, job, &result);
-
+    encode_error_and_data(job, outcome, &result);
     write_result(job, &result);
     jobq__slot_end(slot, delivery_number);
     release_attempt(child, attempt_of(job));
@@ -232,6 +270,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         wait_until_output_is_read(slot);
     return 0;
 }
+
+/* ---- operations on a running job ------------------------------------------------------------- */
 
 /* Saves the job's error for the dispatcher to use if this process dies. The slot has room for one
  * error, and concurrent jobs may call this from several threads. */
@@ -269,25 +309,30 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* Restarts the job's timeout by giving the master a new deadline.
- *
- * This happens around steps, the named parts of a handler whose results are stored. A step can have
- * its own timeout and backoff, and a stored step resets the job's count of tries. These details are
- * published too, because the dispatcher needs them if this child dies. */
-static void reset_limits(jobq_job *job)
+/* A handler can be divided into steps, named parts whose results are stored. A step can have its
+ * own timeout and backoff, and storing a step resets the job's count of tries. This copies those
+ * details to the run entry, so that the dispatcher can retry the job correctly if this child
+ * dies. */
+static void publish_step(const jobq_job *job, jobq__run *run)
 {
-    jobq__run *run = run_of(job);
-    const int64_t timeout_ms = job->policy.timeout_ms;
-
     if (job->has_reset_counters)
         atomic_store(&run->reset_limits_delivery, delivery_of(job));
     if (job->running_step) {
         jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
         jobq__slot_write_step(run, job->unstored_step);
     }
-    run->step_timeout_ms = timeout_ms;
+    run->step_timeout_ms = job->policy.timeout_ms;
     run->step_backoff_ms = job->step_backoff_ms;
     atomic_store(&run->step_delivery, job->running_step ? delivery_of(job) : 0);
+}
+
+/* Restarts the job's timeout before or after a step, by giving the master a new deadline. */
+static void reset_limits(jobq_job *job)
+{
+    jobq__run *run = run_of(job);
+    const int64_t timeout_ms = job->policy.timeout_ms;
+
+    publish_step(job, run);
     atomic_store(&run->deadline_ms, timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0);
     jobq__child_wake_master(job->owner);
 }
@@ -309,8 +354,8 @@ static bool is_job_cancelled(const jobq_job *job)
            jobq__slot_is_marked(child_of(job)->slot, delivery_number, JOBQ__MARK_CANCELLED);
 }
 
-/* The dispatcher renews the lease, so this only checks that it has not been lost. */
-static int extend_job(jobq_job *job)
+/* The dispatcher renews the lease, so a request to extend it needs only this check. */
+static int check_lease(jobq_job *job)
 {
     if (check_not_forked(job) < 0)
         return JOBQ_EFORKED;
@@ -319,7 +364,7 @@ static int extend_job(jobq_job *job)
 
 static int report_progress(jobq_job *job)
 {
-    const int rc = extend_job(job);
+    const int rc = check_lease(job);
 
     return rc < 0 ? rc : jobq__child_progress(job);
 }
@@ -397,7 +442,7 @@ static int get_interruption(const jobq_job *job)
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .record_outcome = record_outcome,
-    .extend = extend_job,
+    .extend = check_lease,
     .reset_limits = reset_limits,
     .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
@@ -412,6 +457,7 @@ static const jobq__job_ops job_ops = {
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
+/* Lets the dispatcher reuse the shared memory of the last message read from the job ring. */
 void jobq__child_release_message(struct jobq__child *child)
 {
     if (!child->has_message)
@@ -443,6 +489,7 @@ static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
     jobq__signals_reset_handlers(/* all */ false);
 }
 
+/* The first attempt uses the job that is embedded in the worker, to save an allocation. */
 static jobq_job *get_or_create_job(jobq_worker *worker, uint32_t i)
 {
     jobq__child_attempt *attempt = &worker->child->attempts[i];
@@ -483,9 +530,12 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
     const int64_t timeout_ms = message->policy.timeout_ms;
-    const uint64_t delivery_number = message->delivery, dead_job_n = message->dead_job_n;
+    const uint64_t delivery_number = message->delivery;
+    /* A failure hook's message includes a description of the dead job. */
+    const uint64_t dead_job_size = message->dead_job_n;
 
-    /* An unresolved job does not run yet. It is sent only to learn its handler's options. */
+    /* `unresolved` means that the dispatcher does not know the options of the job's handler, and
+     * has sent the job only to ask for them. The handler does not run yet. */
     if (!message->policy.unresolved)
         jobq__loop_job_started(worker);
     child->attempts[i].delivery_number = delivery_number;
@@ -497,7 +547,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     reset_signal_handlers(child, now_us);
-    jobq__child_announce_job_limit(worker);
+    jobq__child_announce_job_limit(worker); /* near recycle_jobs, requests a replacement child */
 
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);
@@ -505,7 +555,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     if (timeout_ms || worker->run_conf->s.max_memory_mb)
         jobq__child_wake_master(worker); /* it enforces both limits */
     *job_out = child->attempts[i].job;
-    return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_n) : JOBQ_STEP_JOB;
+    return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_size) : JOBQ_STEP_JOB;
 }
 
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,

@@ -126,16 +126,11 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
 
 /* ---- death of the master --------------------------------------------------------------------- */
 
-/* Begins an immediate shutdown when the master has died. From then on, this process does two of the
- * master's tasks: it writes the log, and it detects dead children. */
+/* Begins an immediate shutdown if the master has died. This process then writes the log itself. */
 static void stop_if_master_died(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
-    if (dispatcher->master_died) {
-        jobq__results_detect_deaths(scheduler);
-        return;
-    }
     if (scheduler->now_ms - dispatcher->master_checked_ms < MASTER_CHECK_MIN_MS)
         return;
     dispatcher->master_checked_ms = scheduler->now_ms;
@@ -159,6 +154,7 @@ static bool orphan_timeout_expired(const dispatcher_state *dispatcher)
 
 /* ---- one iteration --------------------------------------------------------------------------- */
 
+/* Whether the worker itself is neither stopping nor paused. Its queues may still be paused. */
 static bool is_active(const jobq__policy_input *input)
 {
     return input->control.stop == JOBQ__SHUTDOWN_NONE && !input->control.restart &&
@@ -171,23 +167,33 @@ static bool is_assigning(const jobq__policy_input *input)
     return is_active(input) && (!input->control.all_paused || input->hooks.unfinished > 0);
 }
 
-static void collect_results_and_assign(dispatcher_state *dispatcher)
+/* Brings the scheduler up to date with the clock, the other processes and operator commands. */
+static void collect_changes(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
 
-    stop_if_master_died(dispatcher);
+    if (dispatcher->master_died)
+        jobq__results_detect_deaths(scheduler); /* of children; normally the master's task */
+    else
+        stop_if_master_died(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
     jobq__demand_refresh(scheduler);
+}
 
-    jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
-    /* jobq__assign_jobs works these out anew: the jobs whose start must first be written to the
-     * store, and the time at which to look at the children again. */
+/* Passes events and fetched jobs to the children. Events go first, because a job may crash its
+ * child. */
+static void dispatch_to_children(jobq__scheduler *scheduler)
+{
+    jobq__event_queue_deliver(scheduler);
+
+    /* Discard two outputs of the previous jobq__assign_jobs: the jobs whose start must be written
+     * to the store before they run, and the time at which to check the children again. */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
     if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
@@ -195,11 +201,13 @@ static void collect_results_and_assign(dispatcher_state *dispatcher)
         jobq__demand_refresh(scheduler);
     }
     jobq__scheduler_update_input(scheduler);
-    jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
+}
 
-    /* A lease renewal also stores the list of running jobs, which count as crashed if this worker
-     * dies. Renew immediately if the stored list names a job that has not started after all. After
-     * any other change to the list, renew at most once a second. */
+/* A lease renewal also stores the list of running jobs, which count as crashed if this worker dies.
+ * A stale list names a job that has not started after all and would be blamed wrongly, so it is
+ * replaced at once. Other changes to the list bring the renewal forward at most once a second. */
+static void schedule_running_list_update(jobq__scheduler *scheduler)
+{
     if (scheduler->jobs->running_list_is_stale ||
         (scheduler->jobs->running_list_changed &&
          scheduler->now_ms - scheduler->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
@@ -243,16 +251,17 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Whether the child is dead, and either has jobs that must be ended or a slot that can be freed. In
- * between, it only waits until its `unsettled` results are stored. */
+/* A dead child needs attention twice: first to end the jobs that were assigned to it, and again to
+ * free its slot once all its results are stored (`unsettled` is 0). */
 static bool needs_death_handling(const jobq__child_state *child)
 {
     return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* Whether, since this iteration read the child's state, it has started or begun to exit, or its
- * listeners have changed their veto against new jobs. */
+/* Whether the child's slot differs from what this iteration has copied into `child`. The child may
+ * have started or begun to exit. Or an event listener of the application may have begun or ceased
+ * to refuse new jobs (`vetoed`). */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
@@ -282,15 +291,17 @@ static bool has_pending_work(const dispatcher_state *dispatcher)
     return false;
 }
 
-/* Sleeps for at most actions->wait_ms. event_fd also reports the master's death, but stays readable
- * after it. Without event_fd, the sleep is kept short so that the loop can poll for deaths. */
+/* Sleeps for at most actions->wait_ms, preferably on event_fd, which also reports the master's
+ * death. Once the master is dead, event_fd is always readable, so the plain wakeup descriptor is
+ * used. */
 static void sleep_until_woken(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
     int fd = dispatcher->event_fd >= 0 && !dispatcher->master_died ? dispatcher->event_fd : wakeup;
-    int64_t wait_ms = fd == wakeup && actions->wait_ms > MASTER_CHECK_MAX_MS ? MASTER_CHECK_MAX_MS
-                                                                             : actions->wait_ms;
+    const bool must_poll_for_deaths = fd == wakeup;
+    const int64_t wait_ms =
+        must_poll_for_deaths ? jobq__min(actions->wait_ms, MASTER_CHECK_MAX_MS) : actions->wait_ms;
 
     jobq__scheduler_extend_watchdog(scheduler, wait_ms);
     if (actions->wait_store)
@@ -316,19 +327,22 @@ static void wait_for_events(dispatcher_state *dispatcher, const jobq__actions *a
 /* Returns true when the dispatcher should exit. */
 static bool run_iteration(dispatcher_state *dispatcher)
 {
+    jobq__scheduler *scheduler = dispatcher->scheduler;
     jobq__actions actions;
 
-    dispatcher->stop_seen = atomic_load(&dispatcher->scheduler->control_block->stop);
-    dispatcher->paused_seen = atomic_load(&dispatcher->scheduler->control_block->paused);
-    collect_results_and_assign(dispatcher);
+    dispatcher->stop_seen = atomic_load(&scheduler->control_block->stop);
+    dispatcher->paused_seen = atomic_load(&scheduler->control_block->paused);
+    collect_changes(dispatcher);
+    dispatch_to_children(scheduler);
+    jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
+    schedule_running_list_update(scheduler);
 
-    jobq__policy_decide_actions(&dispatcher->scheduler->input, &actions);
+    jobq__policy_decide_actions(&scheduler->input, &actions);
     if (actions.requeue)
-        jobq__assign_revoke_all(dispatcher->scheduler);
-    jobq__scheduler_execute(dispatcher->scheduler, &actions,
-                            max_rescued_jobs(dispatcher->scheduler));
-    jobq__results_release(dispatcher->scheduler);
-    publish_state(dispatcher->scheduler);
+        jobq__assign_revoke_all(scheduler);
+    jobq__scheduler_execute(scheduler, &actions, max_rescued_jobs(scheduler));
+    jobq__results_release(scheduler);
+    publish_state(scheduler);
 
     if (actions.finished || orphan_timeout_expired(dispatcher))
         return true;

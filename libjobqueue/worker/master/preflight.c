@@ -69,8 +69,8 @@ static int find_sqlite_file(const void *user_data)
 
 static bool detect_sqlite_file(jobq__buf *out)
 {
-    /* The search runs with this library suspended as for a fork, to find only the application's
-     * files. */
+    /* The store may be a SQLite file too, but this library keeps its own connections from children.
+     * jobq__fork_inspect shows the search only the files that a child would inherit. */
     const int fd = jobq__fork_inspect(find_sqlite_file, NULL);
     char link[64], path[PATH_MAX] = "";
 
@@ -90,8 +90,11 @@ static bool is_piped_to_us(const char *pid, int fd)
     struct stat st;
 
     snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, fd);
-    return stat(path, &st) == 0 && S_ISFIFO(st.st_mode) && !is_same_file(&st, fd) &&
-           !is_same_file(&st, STDERR_FILENO) && jobq__process_each_fd(is_same_file, &st);
+    if (stat(path, &st) != 0 || !S_ISFIFO(st.st_mode))
+        return false;
+    if (is_same_file(&st, fd) || is_same_file(&st, STDERR_FILENO))
+        return false; /* inherited from this process */
+    return jobq__process_each_fd(is_same_file, &st) != 0;
 }
 
 /* A subprocess that answers requests over its standard input and output is a connection too. */
@@ -144,27 +147,61 @@ static bool detect_socket(const jobq_worker *worker, const char *client, jobq__b
     return found;
 }
 
+static bool detect_connection(const jobq_worker *worker, const char *client, jobq__buf *out)
+{
+    return detect_subprocess(out) || detect_socket(worker, client, out) || detect_sqlite_file(out);
+}
+
+/* ---- deciding whether to preload ------------------------------------------------------------- */
+
+/* Reports an open connection: as a note with preload=auto, and as an error with preload=true. */
+static int report_connection(const jobq_worker *worker, jobq__logger *logger,
+                             const char *description)
+{
+    char option[JOBQ__OPTION_NAME_SIZE];
+
+    if (worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO) {
+        jobq__logger_note(logger,
+                          "Loading the application in each child, because %s. To load it only "
+                          "once and save memory, connect on first use",
+                          description);
+        return 0;
+    }
+    return jobq__error_set(
+        JOBQ_EUNSUPPORTED,
+        "cannot start the worker: %s, and forked children cannot share it. Close it before the "
+        "worker runs and connect in the handler or in a child.started listener, or set %s to "
+        "false to load the application in each child",
+        description, jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+}
+
 /* Whether to turn preloading off because of the platform, unless the user has asked for it. On
  * macOS, many system libraries crash in a forked process, and interpreters use them for things as
- * common as an HTTP request. The hook prepare_pool indicates that this is an interpreter.
+ * common as an HTTP request.
  *
  * An application that has pushed jobs while loading is still forked, because each child that loaded
  * it would push them again. */
 static bool should_avoid_fork(const jobq_worker *worker)
 {
-    return !JOBQ__LINUX && worker->hooks.prepare_pool && !jobq__has_pushed &&
-           (worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO ||
-            !jobq__conf_is_set(worker->run_conf, preload));
+    const bool is_interpreter = worker->hooks.prepare_pool != NULL; /* set by PHP and Python */
+
+    if (JOBQ__LINUX || !is_interpreter || jobq__has_pushed)
+        return false;
+    return worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO ||
+           !jobq__conf_is_set(worker->run_conf, preload);
 }
 
+/* Resolves the worker's setting `preload` to true or false. If this turns preloading off,
+ * reason_out says why. */
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size)
 {
     jobq__settings *settings = &worker->run_conf->s;
-    char client[128] = "", option[JOBQ__OPTION_NAME_SIZE];
+    char client[128] = "";
     jobq__buf reason = {0};
     bool is_connected;
     int rc = 0;
 
+    /* The language binding writes the name of a connected database client, if any, to `client`. */
     if (worker->hooks.prepare_pool)
         worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
     if (should_avoid_fork(worker)) {
@@ -175,25 +212,12 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
     }
 
     is_connected = settings->preload && settings->check_connections &&
-                   (detect_subprocess(&reason) || detect_socket(worker, client, &reason) ||
-                    detect_sqlite_file(&reason));
-    if (is_connected && settings->preload == JOBQ__PRELOAD_AUTO)
-        jobq__logger_note(logger,
-                          "Loading the application in each child, because %s. To load it only "
-                          "once and save memory, connect on first use",
-                          jobq__buf_text(&reason));
-    else if (is_connected)
-        rc = jobq__error_set(
-            JOBQ_EUNSUPPORTED,
-            "cannot start the worker: %s, and forked children cannot share it. Close it before the "
-            "worker runs and connect in the handler or in a child.started listener, or set %s to "
-            "false to load the application in each child",
-            jobq__buf_text(&reason),
-            jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+                   detect_connection(worker, client, &reason);
+    if (is_connected)
+        rc = report_connection(worker, logger, jobq__buf_text(&reason));
 
     if (rc == 0)
         jobq__format(reason_out, size, "%s", jobq__buf_text(&reason));
-    /* From here on, preload is true or false, and no longer `auto`. */
     settings->preload = (int8_t)(settings->preload && !is_connected);
     jobq__buf_free(&reason);
     return rc;

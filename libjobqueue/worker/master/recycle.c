@@ -8,14 +8,16 @@
  * code. So when a child reaches such a limit, the whole pool exits:
  *
  * 1. The pool pauses (JOBQ__PAUSED_AT_LIMIT), and starts no more jobs.
- * 2. When its running jobs have ended, the process that fetches jobs (the dispatcher) stops it.
+ * 2. When its running jobs have ended, the dispatcher process stops the pool.
  * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
  *    that job. The pool then stops the next time that it has no jobs.
  *
- * Children normally inherit the application that the master has loaded ("preloading"). With
- * preload=auto, a child that starts after a limit was reached, or after a source file has changed,
- * loads the application itself. If a deployment has switched a symbolic link to a new release
- * directory (pools/release.h), the worker restarts.
+ * Until the pool exits, it may still need new children. These normally inherit the application that
+ * the master has loaded ("preloading"). With preload=auto, they load it themselves once the
+ * master's copy may be outdated.
+ *
+ * If a deployment switches a symbolic link such as `current` to a new release directory
+ * (pools/release.h), the whole worker restarts.
  */
 #include "worker/master/master.h"
 
@@ -69,27 +71,34 @@ static bool restart_if_new_release(jobq__master *master)
     return true;
 }
 
-/* Returns whether a child may be forked now, which it may not if the pool is about to exit. Also
- * turns preloading off for all later children once the master's code may be outdated. */
+/* Makes all later children load the application themselves if the master's copy may be outdated:
+ * a source file has changed, or a limit was reached, at which a framework's worker would reload. */
+static void stop_preloading_if_outdated(jobq__master *master)
+{
+    jobq__settings *settings = &master->worker->run_conf->s;
+    const bool can_stop =
+        settings->preload && master->recycle.may_stop_preloading && master->any_child_started;
+
+    if (can_stop &&
+        (atomic_load(&master->control_block->limit_reached) || has_changed_source(master)))
+        settings->preload = false;
+}
+
+/* Prepares for forking a child. Returns false if the pool is about to exit and needs no child. */
 bool jobq__master_recycle_before_fork(jobq__master *master)
 {
-    const jobq__control_block *control_block = master->control_block;
-    jobq__settings *settings = &master->worker->run_conf->s;
-
-    if ((atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT) ||
-        restart_if_new_release(master))
+    if (atomic_load(&master->control_block->paused) & JOBQ__PAUSED_AT_LIMIT)
         return false;
-
-    if (!settings->preload || !master->recycle.may_stop_preloading || !master->any_child_started)
-        return true;
-    if (atomic_load(&control_block->limit_reached) || has_changed_source(master))
-        settings->preload = false;
+    if (restart_if_new_release(master))
+        return false;
+    stop_preloading_if_outdated(master);
     return true;
 }
 
-/* While the application cannot start jobs (app_outage), checks once a second whether its code has
- * changed. If it has, the old code is unlikely to recover. Setting limit_reached then makes the
- * pool exit as soon as it has no jobs. */
+/* A deployment can break the loaded code, for example by deleting files that it needs. The
+ * application then cannot start jobs (app_outage), and is unlikely to recover. During an outage,
+ * this therefore checks for changed code once a second. Setting limit_reached makes the pool exit
+ * as soon as it has no jobs. */
 static void recycle_if_failing_code_changed(jobq__master *master)
 {
     if (!atomic_load(&master->control_block->app_outage.since_ms) ||
@@ -105,18 +114,20 @@ static void recycle_if_failing_code_changed(jobq__master *master)
 /* ---- limits ---------------------------------------------------------------------------------- */
 
 /* Applies recycle_time to the pool as a whole, because children that are replaced for other reasons
- * may never get that old. The first call after a child has started only sets the deadline. */
+ * may never get that old. The time counts from the start of the first child. */
 static void recycle_if_too_old(jobq__master *master)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
 
-    if (!max_ms || !master->any_child_started || master->now_ms < master->recycle.limit_at_ms)
+    if (!max_ms || !master->any_child_started)
         return;
-    if (master->recycle.limit_at_ms) {
+    if (master->recycle.limit_at_ms == 0) { /* start the timer */
+        master->recycle.limit_at_ms = master->now_ms + max_ms;
+    } else if (master->now_ms >= master->recycle.limit_at_ms) {
         jobq__control_block_reach_limit(master->control_block);
         jobq__master_wake_dispatcher(master);
+        master->recycle.limit_at_ms = master->now_ms + max_ms;
     }
-    master->recycle.limit_at_ms = master->now_ms + max_ms;
 }
 
 /* Whether child i has been running one of its jobs for LONG_JOB_MS. */
@@ -126,12 +137,19 @@ static bool runs_long_job(const jobq__master *master, uint32_t i)
 
     for (uint32_t k = 0; master->children[i].pid && k < slot->concurrency; k++) {
         const jobq__run *run = jobq__slot_run(slot, k);
+        const bool is_running = atomic_load(&run->delivery_number) != 0;
 
-        if (atomic_load(&run->delivery_number) &&
-            master->now_ms - atomic_load(&run->started_ms) >= LONG_JOB_MS)
+        if (is_running && master->now_ms - atomic_load(&run->started_ms) >= LONG_JOB_MS)
             return true;
     }
     return false;
+}
+
+static void resume_if_job_runs_long(jobq__master *master)
+{
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (runs_long_job(master, i))
+            jobq__master_set_paused(master, JOBQ__PAUSED_AT_LIMIT, /* paused */ false);
 }
 
 void jobq__master_recycle_tick(jobq__master *master)
@@ -142,9 +160,6 @@ void jobq__master_recycle_tick(jobq__master *master)
         return;
     recycle_if_failing_code_changed(master);
     recycle_if_too_old(master);
-    if (!(atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT))
-        return;
-    for (uint32_t i = 0; i < control_block->slot_count; i++)
-        if (runs_long_job(master, i))
-            jobq__master_set_paused(master, JOBQ__PAUSED_AT_LIMIT, /* paused */ false);
+    if (atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT)
+        resume_if_job_runs_long(master);
 }

@@ -3,10 +3,10 @@
 -- Lists a page of a queue's jobs in one state. Each state has its own list_*() function, which
 -- appends to `infos` until the page is full.
 --
--- Ready and reserved jobs are stream entries. A variable named `priority` is the number of a
--- stream: 0 to 9, or 10 to 19 for jobs of those priorities that have waited for a limit. Delayed,
--- blocked (waiting for a limit) and done jobs are records in the hash :jobs, indexed by a sorted
--- set per state.
+-- Ready and reserved jobs are entries of Redis streams. Streams 0 to 9 hold the jobs of those
+-- priorities, and streams 10 to 19 the jobs of the same priorities that have waited for a limit.
+-- Delayed, blocked (waiting for a limit) and done jobs are records in the hash :jobs, indexed by a
+-- sorted set per state.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
@@ -38,8 +38,10 @@
 -- Other states use only the position, with rank and section 0. A parameter named `after` is the
 -- position after which to continue, or nil to start at the beginning.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
-local SCAN_SIZE, RESERVED, NOT_RESERVED = 500, true, false
+local SCAN_SIZE = 500
+local RESERVED, NOT_RESERVED = true, false
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
+-- What entry_info() and record_info() need to describe any job of this page.
 local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[4]), now = now}
 local after_rank, after_section, after_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 local infos = {}
@@ -53,10 +55,11 @@ local function has_valid_lease(consumer)
     return worker ~= nil and lease_expiry(queue, worker) > now
 end
 
--- Returns an iterator over the pending entries of a stream that are, or are not, reserved by a
--- worker with a valid lease. `from` is the start of the range, as XPENDING expects it.
-local function pending_entries(priority, from, reserved)
-    local stream, page, index = queue .. ':p' .. priority, {}, 0
+-- Returns an iterator over a stream's pending entries, which were delivered but not acknowledged.
+-- With RESERVED it yields the entries whose worker has a valid lease, and with NOT_RESERVED the
+-- others. `from` is the start of the range, as XPENDING expects it.
+local function pending_entries(stream_no, from, reserved)
+    local stream, page, index = queue .. ':p' .. stream_no, {}, 0
     return function()
         while true do
             if index == #page then
@@ -67,14 +70,14 @@ local function pending_entries(priority, from, reserved)
                 from = '(' .. page[#page][1]
             end
             index = index + 1
-            local entry_id, consumer, _, count = unpack(page[index])
+            local entry_id, consumer, _, deliveries = unpack(page[index])
             if has_valid_lease(consumer) == reserved then
                 local job, encoded_meta = read_entry(stream, entry_id)
                 if job then
                     return {
-                        priority = priority, entry_id = entry_id, consumer = consumer,
-                        count = count, job = job, meta = encoded_meta,
-                        id = id_and_key(job, priority, entry_id),
+                        stream_no = stream_no, entry_id = entry_id, consumer = consumer,
+                        deliveries = deliveries, job = job, meta = encoded_meta,
+                        id = id_and_key(job, stream_no, entry_id),
                     }
                 end
             end
@@ -83,13 +86,13 @@ local function pending_entries(priority, from, reserved)
 end
 
 local function add_pending(cursor, entry)
-    infos[#infos + 1] = entry_info(source, cursor, entry.priority, entry.entry_id, entry.consumer,
-        entry.count, entry.job, entry.meta)
+    infos[#infos + 1] = entry_info(source, cursor, entry.stream_no, entry.entry_id,
+        entry.consumer, entry.deliveries, entry.job, entry.meta)
 end
 
 -- Lists jobs that a worker has returned to the queue, or whose lease has expired.
-local function list_returned(rank, priority, after)
-    local next_entry = pending_entries(priority, after and '(' .. after or '-', NOT_RESERVED)
+local function list_returned(rank, stream_no, after)
+    local next_entry = pending_entries(stream_no, after and '(' .. after or '-', NOT_RESERVED)
     while #infos < limit do
         local entry = next_entry()
         if not entry then
@@ -99,9 +102,10 @@ local function list_returned(rank, priority, after)
     end
 end
 
--- Lists the jobs of a stream that no worker has read yet.
-local function list_new(rank, priority, after)
-    local stream = queue .. ':p' .. priority
+-- Lists the jobs of a stream that no worker has read yet. The list continues after the cursor or
+-- after the last delivered entry, whichever is later.
+local function list_new(rank, stream_no, after)
+    local stream = queue .. ':p' .. stream_no
     local last_delivered = last_delivered_id(stream)
     if last_delivered and (not after or entry_precedes(after, last_delivered)) then
         after = last_delivered
@@ -112,7 +116,7 @@ local function list_new(rank, priority, after)
     for _, entry in ipairs(entries_after(stream, after, limit - #infos)) do
         local cursor = make_cursor(rank, SECTION_NEW, entry[1])
         infos[#infos + 1] =
-            entry_info(source, cursor, priority, entry[1], nil, 0, decode_entry(entry[2]))
+            entry_info(source, cursor, stream_no, entry[1], nil, 0, decode_entry(entry[2]))
     end
 end
 
@@ -154,7 +158,7 @@ local function list_records(record_state, options)
 end
 
 -- Adds a retrying job to the page. A job stays in :retrying while it runs, and is left out then.
--- The hash :ids has the "priority:entry id" of each job that is in a stream.
+-- The hash :ids has the "stream number:entry id" of each job that is in a stream.
 local function add_unless_reserved(id, position)
     local cursor, location = make_cursor(0, 0, position), call('HGET', queue .. ':ids', id)
     if not location then
@@ -164,39 +168,42 @@ local function add_unless_reserved(id, position)
         end
         return
     end
-    local priority, entry_id = split_location(location)
-    local stream = queue .. ':p' .. priority
-    local consumer, count = read_pending(stream, entry_id)
+    local stream_no, entry_id = split_location(location)
+    local stream = queue .. ':p' .. stream_no
+    local consumer, deliveries = read_pending(stream, entry_id)
     if not has_valid_lease(consumer) then
         local job, encoded_meta = read_entry(stream, entry_id)
         if job then
-            infos[#infos + 1] =
-                entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
+            infos[#infos + 1] = entry_info(source, cursor, stream_no, entry_id, consumer,
+                deliveries, job, encoded_meta)
         end
     end
 end
 
--- Lists the delayed jobs that are due but not in a stream yet. They count towards streams 0 to 9.
-local function list_due(rank, priority, after)
-    if priority < RDS_PRIORITIES then
+-- Lists the delayed jobs that are due but not in a stream yet. Each is listed with the stream that
+-- has the number of its priority, so streams 10 to 19 have no such section.
+local function list_due(rank, stream_no, after)
+    if stream_no < RDS_PRIORITIES then
         list_records(JOBQ_DELAYED, {
-            max_time = now, after = after, priority = priority, rank = rank, section = SECTION_DUE,
+            max_time = now, after = after, priority = stream_no,
+            rank = rank, section = SECTION_DUE,
         })
     end
 end
 
+-- Continues within the cursor's section, and then lists each later section from its beginning.
 local function list_ready()
     local list_section = {
         [SECTION_RETURNED] = list_returned, [SECTION_NEW] = list_new, [SECTION_DUE] = list_due,
     }
     local first_rank, first_section = tonumber(after_rank or 0), tonumber(after_section or 0)
-    for _, priority in ipairs(priorities(queue)) do
-        local rank = RDS_STREAMS - 1 - precedence(priority)
+    for _, stream_no in ipairs(priorities(queue)) do
+        local rank = RDS_STREAMS - 1 - precedence(stream_no)
         for section = SECTION_RETURNED, SECTION_DUE do
             if rank == first_rank and section == first_section then
-                list_section[section](rank, priority, after_position)
+                list_section[section](rank, stream_no, after_position)
             elseif rank > first_rank or (rank == first_rank and section > first_section) then
-                list_section[section](rank, priority, nil)
+                list_section[section](rank, stream_no, nil)
             end
         end
     end
@@ -208,7 +215,9 @@ local function list_reserved()
     local after_entry_id, after_id = (after_position or ''):match('^(%d+%-%d+)%.(.*)$')
     local streams = {}
 
-    -- Sets stream.head to the stream's next job that the previous page did not include.
+    -- Sets stream.head to the stream's next job, or to nil at its end. Each stream is read from the
+    -- cursor's entry id inclusive. A job with exactly that entry id was on the previous page, and
+    -- is skipped, unless its job id sorts after the cursor's.
     local function advance(stream)
         repeat
             stream.head = stream.next_entry()
@@ -219,8 +228,8 @@ local function list_reserved()
         return entry_precedes(a.entry_id, b.entry_id) or (a.entry_id == b.entry_id and a.id < b.id)
     end
 
-    for i, priority in ipairs(priorities(queue)) do
-        streams[i] = {next_entry = pending_entries(priority, after_entry_id or '-', RESERVED)}
+    for i, stream_no in ipairs(priorities(queue)) do
+        streams[i] = {next_entry = pending_entries(stream_no, after_entry_id or '-', RESERVED)}
         advance(streams[i])
     end
     while #infos < limit do
@@ -244,8 +253,8 @@ end
 local function list_blocked(group)
     local from, to = '-', '+'
     if group ~= '' then
-        -- Limits may append JOBQ_LANE_SEPARATOR and a suffix to a job's group. The range includes
-        -- these names.
+        -- A limit on some jobs of the group "acme" files them under "acme<separator><suffix>". The
+        -- range covers these names as well as "acme" itself.
         from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
     local after = after_position and after_position:gsub('%x%x', function(digits)
@@ -261,6 +270,7 @@ local function list_blocked(group)
 end
 
 if state == RDS_LIST_RETRYING then
+    -- The score is the time until which a job counts as retrying.
     visit_members(queue .. ':retrying', now, '+inf', after_position, add_unless_reserved)
 elseif state == JOBQ_READY then
     list_ready()

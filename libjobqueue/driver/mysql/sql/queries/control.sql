@@ -2,15 +2,15 @@
 --
 -- Operator commands: pause, restart, cancel and clear (control.c), and updates by id (update.c).
 --
--- The control version counts pauses, restarts and cancel requests, so that workers notice them. The
--- generation counts only restarts. A successor is a job that waits for a reserved job to release
--- its unique key. `key_state` says whether a job owns its unique key or waits for it; NULL means
--- neither.
---
--- common.sql explains the notation, and ../schema.sql the columns.
+-- `seq` is a job's primary key. `state_or_worker` is its state or, from {FIRST_WORKER} up, the
+-- worker that has reserved it. Names in braces are constants and fragments, mostly from common.sql.
+-- {journal_columns} are what the caller needs to report a job's change to its limits and its batch.
+
+-- Pausing and restarting. Workers poll control_version, which counts pauses, restarts and cancel
+-- requests. They restart when `generation` changes.
 
 -- name: control_get
--- Returns the counters with each active pause. The outer joins yield a row even if there is none.
+-- Returns the counters with each active pause. The outer joins yield a row even without one.
 SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at, p.attribution
 FROM (SELECT 1 AS one) single_row
 LEFT JOIN jobqueue_control c ON c.id = 1
@@ -33,6 +33,9 @@ ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0), attribution 
 -- params: queue
 DELETE FROM jobqueue_pause WHERE queue = :queue;
 
+-- Cancelling and clearing. If another job waits for the unique key of a removed job
+-- (has_successor), the queries return the key, so that the caller can pass it on.
+
 -- name: unfinished_jobs_lock
 -- Locks the jobs to cancel. id_index is the job's position in :ids.
 -- params: ids
@@ -43,6 +46,7 @@ WHERE id IN (:ids) AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
 
 -- name: waiting_jobs_cancel
+-- Makes the jobs dead. :histories has the new history of each job, or NULL to keep the old one.
 -- params: seqs, reason, retention, histories
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {mark_dead}, history = IFNULL({of_this_job(:histories)}, history)
@@ -70,6 +74,8 @@ WHERE state_or_worker = :state AND queue = :queue AND NOT (:keeps_attached AND h
 ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
+-- Updating jobs by id: retry, delete, run now and edit.
+
 -- name: unreserved_jobs_find
 -- Finds the primary keys of the jobs to update, without locking. Reserved jobs are left out before
 -- any lock is taken, because an application's transaction can keep them locked for a long time.
@@ -78,16 +84,17 @@ SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
 
 -- name: jobs_to_update_get
--- `result` is 0 if :action (retry, delete or run now) can be applied to the job, and otherwise the
--- reason why not. :states has one bit for each state to act on. :only_plain refuses members of
--- batches and chains (`journaled`), and jobs with saved progress.
+-- Checks whether :action (retry, delete or run now) can be applied to each job. `result` is 0 or an
+-- error code. :states is a bit mask of the states to act on, and {unreserved_state} is the job's
+-- state as the API reports it. :only_plain refuses members of batches and chains (`journaled`), and
+-- jobs with saved progress.
 -- params: ids, seqs, action, states, only_plain
 SELECT FIELD(id, :ids) - 1 AS id_index,
     CASE
         WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
         WHEN :action = {UPDATE_DELETE} THEN 0
         WHEN keep_until <= {now} THEN {ELIMIT} -- its retention has ended
-        -- A dead job or a successor cannot run while another job owns its unique key.
+        -- Another job owns the unique key. A delayed job is exempt, because it is the owner itself.
         WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
         -- The job waits for a signal or a child job, and not just for a time.
         WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
@@ -108,7 +115,9 @@ SELECT seq, history FROM jobqueue_job WHERE id = :id FOR UPDATE;
 UPDATE jobqueue_job SET header = :header, body = :body, history = :history WHERE seq = :seq;
 
 -- name: dead_job_retry
--- Fails with a duplicate key if another job has taken the job's unique key.
+-- Requeues a dead job as if it had just been pushed. It takes its unique key again, and gets all
+-- its tries back. It becomes ready or, if it has a group, blocked until the group's limits let it
+-- run. The statement fails with a duplicate key if another job has taken the unique key.
 -- params: seq
 UPDATE jobqueue_job
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, available_at = {now},
@@ -117,9 +126,9 @@ SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, ava
 WHERE seq = :seq;
 
 -- name: cancelled_jobs_use_capacity
--- Adds cancelled jobs that are about to be retried to their queue's size estimate (capacity.c),
--- because they occupy capacity again. If a retry is then refused, the estimate is too high, which
--- only makes a push count the queue earlier.
+-- A queue can have a maximum size, towards which cancelled jobs do not count. Before such jobs are
+-- retried, this adds them to the queue's estimated size (capacity.c). If the retry is then refused,
+-- the estimate is too high. That is harmless: a push counts the jobs before reporting a full queue.
 -- params: seqs
 INSERT INTO jobqueue_size_delta (queue, added)
 SELECT j.queue, COUNT(*) FROM jobqueue_job j FORCE INDEX (PRIMARY)
@@ -128,10 +137,12 @@ WHERE j.seq IN (:seqs) AND j.reason = {REASON_CANCELLED}
 GROUP BY j.queue;
 
 -- name: expiry_delete
+-- Removes a dead job from jobqueue_expiry, which schedules its deletion for the time keep_until.
 -- params: seq, keep_until
 DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;
 
 -- name: job_expiries_delete
+-- Like expiry_delete, for several jobs.
 -- params: seqs
 DELETE e FROM jobqueue_job j FORCE INDEX (PRIMARY)
 STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
