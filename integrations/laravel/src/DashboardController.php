@@ -33,16 +33,26 @@ final class DashboardController
 
     public function __invoke(Request $request): Response
     {
-        $isChange = $request->getRealMethod() === 'POST';
-        $isDeveloper = $this->authorize($request);
+        $remoteReason = $this->remoteReasonInDevelopment($request);
+        $isDeveloper = $this->app->environment('local') && !$remoteReason;
+        if (!$this->allows('viewJobQueue', $isDeveloper)) {
+            $this->deny($remoteReason);
+        }
         if (!extension_loaded('jobqueue')) {
             return new Response(Fallback::missingExtension('The dashboard'), 503, ['Content-Type' => 'text/plain']);
         }
+
         $mayChange = $this->allows('changeJobQueue', $isDeveloper);
         $token = $request->session()->token();
-        // The application may have turned off the check in its `web` group.
-        abort_if($isChange && !hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
+        // The application may have turned off the CSRF check in its `web` middleware group.
+        abort_if(self::isChange($request) && !hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
 
+        return $this->respond($request, $mayChange, $token);
+    }
+
+    private function respond(Request $request, bool $mayChange, string $csrfToken): Response
+    {
+        $isChange = self::isChange($request);
         $settings = $this->settings->dashboard();
         $hidesPayloads = (bool) ($settings['hide_payloads'] ?? false);
         $dashboard = new Dashboard(
@@ -65,53 +75,74 @@ final class DashboardController
             $pathAndQuery,
             $basePath,
             self::CSRF_HEADER,
-            $token,
+            $csrfToken,
             $request->getContent(),
             $isChange ? self::userName($request) : '',
         );
 
-        // This tells the page to show its list of batches.
-        if ($pathAndQuery === '/api/info' && $status === 200 && $body !== '') {
-            $body = json_encode(['batches' => true] + json_decode($body, true));
-        }
-        // If a whole queue was resumed, and not only some of its jobs, Laravel's own pause has to end too.
-        if (
-            $status === 200 &&
-            !$request->hasAny('name', 'group', 'tag', 'arg') &&
-            preg_match('~^/api/queues/([^/?]+)/resume~', $pathAndQuery, $match)
-        ) {
-            $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
+        if ($status === 200) {
+            $body = self::announceBatches($pathAndQuery, $body);
+            $this->mirrorResume($request, $pathAndQuery);
         }
         if ($isChange) {
-            $this->app['log']
-                ->channel($settings['log_channel'] ?? null)
-                ->notice("jobqueue dashboard: POST $pathAndQuery", [
-                    'user' => $request->user()?->getAuthIdentifier(),
-                    'ip' => $request->ip(),
-                    'status' => $status,
-                ]);
+            $this->logChange($request, $pathAndQuery, $status, $settings['log_channel'] ?? null);
         }
 
         return new Response($body, $status, $headers);
     }
 
-    /** Aborts unless the user may view the dashboard. Returns whether this is a developer on their own machine. */
-    private function authorize(Request $request): bool
+    private static function isChange(Request $request): bool
     {
-        $isDevelopment = $this->app->environment('local');
-        $whyNotLocal = null;
-        if ($isDevelopment && extension_loaded('jobqueue')) {
-            $whyNotLocal = Dashboard::whyNotLocal((string) $request->server('REMOTE_ADDR'), $request->headers->all());
-        }
-        $isDeveloper = $isDevelopment && !$whyNotLocal;
-        if ($this->allows('viewJobQueue', $isDeveloper)) {
-            return $isDeveloper;
+        return $request->getRealMethod() === 'POST';
+    }
+
+    /**
+     * In the `local` environment, developers need no gate, but only on their own machine. If a request in that
+     * environment seems to come from elsewhere, this returns a sentence that says why. Otherwise it returns null.
+     */
+    private function remoteReasonInDevelopment(Request $request): ?string
+    {
+        if ($this->app->environment('local') && extension_loaded('jobqueue')) {
+            return Dashboard::whyNotLocal((string) $request->server('REMOTE_ADDR'), $request->headers->all());
         }
 
-        if ($whyNotLocal && !$this->gate->has('viewJobQueue')) {
-            abort(403, "$whyNotLocal. To open the dashboard from there, define the gate viewJobQueue.");
+        return null;
+    }
+
+    private function deny(?string $remoteReason): never
+    {
+        if ($remoteReason && !$this->gate->has('viewJobQueue')) {
+            abort(403, "$remoteReason. To open the dashboard from there, define the gate viewJobQueue.");
         }
         abort(403);
+    }
+
+    /** Adds a flag to the reply of /api/info, which makes the page show its list of Laravel's batches. */
+    private static function announceBatches(string $pathAndQuery, string $body): string
+    {
+        if ($pathAndQuery === '/api/info' && $body !== '') {
+            return (string) json_encode(['batches' => true] + json_decode($body, true));
+        }
+
+        return $body;
+    }
+
+    /** If the request has resumed a whole queue, this also ends a pause from Laravel's own queue:pause. */
+    private function mirrorResume(Request $request, string $pathAndQuery): void
+    {
+        $isForWholeQueue = !$request->hasAny('name', 'group', 'tag', 'arg');
+        if ($isForWholeQueue && preg_match('~^/api/queues/([^/?]+)/resume~', $pathAndQuery, $match)) {
+            $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
+        }
+    }
+
+    private function logChange(Request $request, string $pathAndQuery, int $status, mixed $channel): void
+    {
+        $this->app['log']->channel($channel)->notice("jobqueue dashboard: POST $pathAndQuery", [
+            'user' => $request->user()?->getAuthIdentifier(),
+            'ip' => $request->ip(),
+            'status' => $status,
+        ]);
     }
 
     /**
@@ -149,6 +180,7 @@ final class DashboardController
     private function resumeInLaravel(string $queue, bool $all): void
     {
         $manager = $this->app['queue'];
+        // Laravel pauses by connection name, and jobqueue may also serve the names of connections that it replaces.
         foreach ([Settings::CONNECTION, ...$this->settings->replaced()] as $connection) {
             if (method_exists($manager, 'resume')) {
                 $manager->resume($connection, $queue);

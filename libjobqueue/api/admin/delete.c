@@ -3,13 +3,13 @@
  * Deletes jobs by id ("jobqueue forget ID..."). Each job is deleted atomically, so an interrupted
  * call can safely be repeated. It works in four stages:
  *
- * 1. One store call deletes all "plain" jobs: those that have no steps (stored results of parts of
- *    a handler) and are in no flow (a chain, batch or graph).
- * 2. The other jobs are read one by one. A job stays if it has pending undos, that is, steps that
- *    may still have to be compensated, unless `without_undo` is set. A second call deletes the
- *    rest, unless they have run since.
- * 3. Ids that were not found may belong to done jobs. These are deleted with their summaries, the
- *    short records of which the history of done jobs consists.
+ * 1. One store call deletes all "plain" jobs, which need no checks. A job is plain unless it is in
+ *    a flow (a chain, batch or graph) or has stored data such as the results of its steps.
+ * 2. The other jobs are read and checked one by one, and a second call deletes those that pass. A
+ *    job is kept if it has a pending undo. For example, it has charged a card, and deleting the job
+ *    would lose the refund that cancelling it would make. `without_undo` skips this check.
+ * 3. Ids that were not found may belong to done jobs. A done job may still be stored, and may have
+ *    a summary, a short record in its queue's history. Both are deleted.
  * 4. For each id that names a flow, the flow's dead jobs go through stages 1 and 2.
  */
 #include "api/admin/delete.h"
@@ -27,9 +27,12 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* The result for an id is 0 (deleted), JOBQ_ENOTFOUND, or one of these. */
+/* Values of deletion_target.result. Each stage works on the UNDECIDED targets, and hands those that
+ * it cannot decide to the next. Negative values are error codes, as the store returns them. */
 enum {
-    UNDECIDED = JOBQ_EPENDING, /* also the store's answer for a job that is not plain */
+    DELETED = 0,
+    NOT_FOUND = JOBQ_ENOTFOUND,
+    UNDECIDED = JOBQ_EPENDING,
     KEPT_FOR_UNDOS = JOBQ_EINCOMPLETE,
     IS_DUPLICATE = 1, /* the same id occurs earlier in the list */
     IS_FLOW = 2
@@ -38,10 +41,10 @@ enum {
 /* One of the ids to delete. */
 typedef struct {
     jobq_slice id;
-    int result;       /* see the enumeration above */
-    jobq_slice queue; /* set if a flow or child jobs have to learn about the deletion */
-    bool may_be_done; /* it was not found in another state, so it may have a summary */
-    int64_t fence;    /* its delivery number when it was read, which shows if it has run since */
+    int result;                 /* see the enumeration above */
+    jobq_slice queue_to_notify; /* the job's queue, if it is in a flow or has child jobs */
+    bool may_be_done;           /* stage 3 applies */
+    int64_t fence;              /* how often the job had been delivered when stage 2 checked it */
 } deletion_target;
 
 typedef struct {
@@ -50,8 +53,11 @@ typedef struct {
     deletion_target *targets;  /* in the caller's order */
     deletion_target **sorted;  /* by id, without duplicates */
     size_t count, sorted_count;
-    jobq_slice *ids; /* the array of update.ids */
-    int64_t *fences; /* the array of update.fences */
+    struct {
+        jobq_slice *ids;
+        int64_t *fences;
+        int *results;
+    } call; /* room for the arrays of one store call */
     bool without_undo;
     jobq_batch memory;
 } deletion;
@@ -71,68 +77,97 @@ static int compare_targets(const void *left, const void *right)
     return order ? order : (a > b) - (a < b);
 }
 
-/* Allocates the arrays, creates a target for each id, and marks the flows and duplicates. */
+/* Returns false if out of memory. */
+static bool allocate_arrays(deletion *bulk, size_t id_count)
+{
+    const size_t n = id_count + 1; /* never 0 */
+
+    bulk->targets = jobq_batch_alloc(&bulk->memory, n * sizeof(deletion_target));
+    bulk->sorted = jobq_batch_alloc(&bulk->memory, n * sizeof(deletion_target *));
+    bulk->call.ids = jobq_batch_alloc(&bulk->memory, n * sizeof(jobq_slice));
+    bulk->call.results = jobq_batch_alloc(&bulk->memory, n * sizeof(int));
+    bulk->call.fences = jobq_batch_alloc(&bulk->memory, n * sizeof(int64_t));
+    return bulk->targets && bulk->sorted && bulk->call.ids && bulk->call.results &&
+           bulk->call.fences;
+}
+
+static void sort_and_mark_duplicates(deletion *bulk)
+{
+    deletion_target **sorted = bulk->sorted;
+    size_t distinct = 0;
+
+    for (size_t i = 0; i < bulk->count; i++)
+        sorted[i] = &bulk->targets[i];
+    qsort(sorted, bulk->count, sizeof(deletion_target *), compare_targets);
+    for (size_t i = 0; i < bulk->count; i++)
+        if (distinct > 0 && jobq__slice_equal(sorted[i]->id, sorted[distinct - 1]->id))
+            sorted[i]->result = IS_DUPLICATE;
+        else
+            sorted[distinct++] = sorted[i];
+    bulk->sorted_count = distinct;
+}
+
 static int add_targets(deletion *bulk, const char *const *ids, size_t n)
 {
-    bulk->targets = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(deletion_target));
-    bulk->sorted = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(deletion_target *));
-    bulk->update.ids = bulk->ids = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(jobq_slice));
-    bulk->update.results = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int));
-    bulk->fences = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int64_t));
-    if (!bulk->targets || !bulk->fences || !bulk->sorted || !bulk->ids || !bulk->update.results)
+    if (!allocate_arrays(bulk, n))
         return jobq__error_nomem();
-    for (; bulk->count < n; bulk->count++) {
-        deletion_target *target = &bulk->targets[bulk->count];
+    for (size_t i = 0; i < n; i++) {
+        deletion_target *target = &bulk->targets[i];
 
-        target->id = jobq__slice_text(ids[bulk->count] ? ids[bulk->count] : "");
+        target->id = jobq__slice_text(ids[i] ? ids[i] : "");
         target->result = jobq_id_is_flow(target->id.p, target->id.n) ? IS_FLOW : UNDECIDED;
-        bulk->sorted[bulk->count] = target;
     }
-    qsort(bulk->sorted, n, sizeof(deletion_target *), compare_targets);
-    for (size_t i = 0; i < n; i++)
-        if (i > 0 &&
-            jobq__slice_equal(bulk->sorted[i]->id, bulk->sorted[bulk->sorted_count - 1]->id))
-            bulk->sorted[i]->result = IS_DUPLICATE;
-        else
-            bulk->sorted[bulk->sorted_count++] = bulk->sorted[i];
+    bulk->count = n;
+    sort_and_mark_duplicates(bulk);
     return 0;
 }
 
-/* Asks the store to delete the UNDECIDED targets, and saves its answers as their results. With
- * `only_plain`, the jobs that are not plain stay UNDECIDED. */
-static int delete_undecided(const deletion *bulk, unsigned states, bool only_plain)
+typedef enum {
+    ALWAYS,
+    IF_PLAIN,     /* other jobs stay UNDECIDED */
+    IF_SAME_FENCE /* a job that has run since it was checked becomes NOT_FOUND */
+} delete_condition;
+
+/* Asks the store to delete the UNDECIDED targets, and saves its answers as their results. */
+static int delete_undecided(const deletion *bulk, unsigned states, delete_condition condition)
 {
     jobq_update_params update = bulk->update;
+    size_t next_result = 0;
     int rc;
 
     update.states = states;
-    update.only_plain = only_plain;
-    /* A job that has run since its undos were checked may have new ones. Given the fences, the
-     * store leaves such a job alone. */
-    if (!only_plain && !bulk->without_undo && states != JOBQ__ONLY_DONE)
-        update.fences = bulk->fences;
+    update.ids = bulk->call.ids;
+    update.results = bulk->call.results;
+    update.only_plain = condition == IF_PLAIN;
+    if (condition == IF_SAME_FENCE)
+        update.fences = bulk->call.fences;
     for (size_t i = 0; i < bulk->count; i++)
         if (bulk->targets[i].result == UNDECIDED) {
-            bulk->fences[update.count] = bulk->targets[i].fence;
-            bulk->ids[update.count++] = bulk->targets[i].id;
+            bulk->call.fences[update.count] = bulk->targets[i].fence;
+            bulk->call.ids[update.count++] = bulk->targets[i].id;
         }
+
     rc = jobq__store_update_jobs(bulk->queue->store, &update);
     for (size_t i = 0; i < bulk->count && rc == 0; i++)
         if (bulk->targets[i].result == UNDECIDED)
-            bulk->targets[i].result = *update.results++;
+            bulk->targets[i].result = update.results[next_result++];
     return rc;
 }
 
-/* Cancels the job's child jobs, and sets target->queue if it has any or is in a flow
- * (`is_journaled`). This must precede the deletion, which removes the links to the children. If the
- * job starts in between, it restarts them. */
-static void cancel_children(deletion *bulk, deletion_target *target, const jobq_record *record)
+/* ---- stages 1 and 2: stored jobs ------------------------------------------------------------- */
+
+/* Cancels the job's child jobs, and notes its queue for notify_flows. This must precede the
+ * deletion, which removes the links to the children. If a worker starts the job before it is
+ * deleted, the job restarts its children. */
+static void prepare_related_jobs(deletion *bulk, deletion_target *target, const jobq_record *record)
 {
     const jobq__cancelled_job job = jobq__cancelled_job_of(record);
+    const bool had_children =
+        jobq__calls_withdraw(bulk->queue->store, &job, target->id, /* hard */ false);
+    const bool is_in_flow = job.is_journaled;
 
-    if (jobq__calls_withdraw(bulk->queue->store, &job, target->id, /* hard */ false) ||
-        job.is_journaled)
-        target->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
+    if (had_children || is_in_flow)
+        target->queue_to_notify = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
 }
 
 /* Reads a job that is not plain. If it cannot be deleted, this sets its result. Otherwise the
@@ -147,50 +182,55 @@ static int prepare_deletion(deletion *bulk, deletion_target *target, unsigned st
     if (job && job->state != JOBQ_DONE && !bulk->without_undo)
         rc = jobq__undos_read(bulk->queue->store, job, &found, &undos);
     if (!job || job->state == JOBQ_RESERVED || !(states & JOBQ_STATE_BIT(job->state))) {
-        target->result = JOBQ_ENOTFOUND;
+        target->result = NOT_FOUND;
     } else if (undos.pending > 0) {
         target->result = KEPT_FOR_UNDOS;
     } else if (rc == 0) {
         target->fence = job->fence;
         if (!bulk->update.dry_run)
-            cancel_children(bulk, target, job);
+            prepare_related_jobs(bulk, target, job);
     }
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-/* Lets the flows of the deleted jobs advance now, because their queues may have no worker. */
-static void catch_up_queues(const deletion *bulk)
+/* Makes the flows process the deletions now, so that a batch, for example, stops waiting for a
+ * deleted member. A worker would do this, but the queues may have no worker. */
+static void notify_flows(const deletion *bulk)
 {
     jobq_slice previous = {0};
 
     for (const deletion_target *target = bulk->targets; target < bulk->targets + bulk->count;
          target++)
-        if (target->queue.p && !jobq__slice_equal(target->queue, previous)) {
-            jobq__coordinator_catch_up(bulk->queue->store, target->queue, JOBQ__CATCH_UP_MS);
-            previous = target->queue;
+        if (target->queue_to_notify.p && !jobq__slice_equal(target->queue_to_notify, previous)) {
+            jobq__coordinator_catch_up(bulk->queue->store, target->queue_to_notify,
+                                       JOBQ__CATCH_UP_MS);
+            previous = target->queue_to_notify;
         }
 }
 
 /* Runs stages 1 and 2. */
 static int delete_jobs(deletion *bulk, unsigned states)
 {
-    int rc = delete_undecided(bulk, states, /* only_plain */ true);
+    const bool ignores_undos = bulk->without_undo || states == JOBQ__ONLY_DONE;
+    int rc = delete_undecided(bulk, states, IF_PLAIN);
 
     for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count && rc == 0;
          target++)
         if (target->result == UNDECIDED)
             rc = prepare_deletion(bulk, target, states);
+    /* A job that has run since it was checked may have new undos, and must then be kept. */
     if (rc == 0)
-        rc = delete_undecided(bulk, states, /* only_plain */ false);
+        rc = delete_undecided(bulk, states, ignores_undos ? ALWAYS : IF_SAME_FENCE);
     if (rc == 0)
-        catch_up_queues(bulk);
+        notify_flows(bulk);
     return rc;
 }
 
-/* ---- done jobs ------------------------------------------------------------------------------- */
+/* ---- stage 3: done jobs ---------------------------------------------------------------------- */
 
-/* Returns whether to delete the summary, and counts its job as found. */
+/* Called for each summary in a history. If it belongs to a target, marks that target as DELETED.
+ * Returns whether to delete the summary. */
 static int select_summary(void *context, const jobq__ended_attempt *summary)
 {
     const deletion *bulk = context;
@@ -199,67 +239,87 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
 
     if (!found || !(*found)->may_be_done)
         return 0;
-    (*found)->result = 0;
+    (*found)->result = DELETED;
     return !bulk->update.dry_run;
 }
 
-/* Finds the queues whose history may have the job's summary, and sets their elements of
- * `must_search`. If the done job is still stored, its queue is known. Otherwise a generated id
- * contains a hash of the queue that it was pushed to. Returns 1 if that narrows the search, 0 if
- * all queues must be searched, or an error code. */
-static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues,
-                       bool *must_search)
+/* Finding a summary means reading a queue's whole history, so the search is narrowed to the queues
+ * that the jobs were probably in. */
+typedef struct {
+    const jobq_batch *queues; /* all queues of the store */
+    bool *is_likely;          /* for each of `queues` */
+    bool needs_all_queues;    /* some job has no likely queue */
+} summary_search;
+
+/* Adds a job's likely queues to the search. If the done job is still stored, its queue is known.
+ * Otherwise a generated id contains a tag, a hash of the queue that the job was pushed to. */
+static int add_likely_queues(jobq__store *store, jobq_slice id, summary_search *search)
 {
     jobq_batch found = {0};
-    bool is_known = false;
+    bool has_match = false;
     size_t i = 0;
     int rc;
 
     if (jobq__check_id(id.p, id.n) < 0)
-        return 1; /* no queue can have an invalid id */
+        return 0; /* no queue can have an invalid id */
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
-    for (const jobq_record *listed = queues->first; listed; listed = listed->next, i++)
-        if (found.first ? jobq__slice_equal(found.first->queue, listed->queue)
-                        : jobq__id_has_queue_tag(id, listed->queue))
-            is_known = must_search[i] = true;
+    for (const jobq_record *listed = search->queues->first; listed; listed = listed->next, i++) {
+        const bool matches = found.first ? jobq__slice_equal(found.first->queue, listed->queue)
+                                         : jobq__id_has_queue_tag(id, listed->queue);
+
+        search->is_likely[i] |= matches;
+        has_match |= matches;
+    }
+    if (!has_match)
+        search->needs_all_queues = true;
     jobq__batch_free(&found);
-    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : is_known;
+    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : 0;
 }
 
 static bool has_missing_job(const deletion *bulk)
 {
     for (const deletion_target *target = bulk->targets; target < bulk->targets + bulk->count;
          target++)
-        if (target->may_be_done && target->result == JOBQ_ENOTFOUND)
+        if (target->may_be_done && target->result == NOT_FOUND)
             return true;
     return false;
+}
+
+static int delete_summaries(deletion *bulk, const summary_search *search)
+{
+    jobq__store *store = bulk->queue->store;
+    const jobq_slice all_queues = {0};
+    size_t i = 0;
+    int rc = 0;
+
+    if (search->needs_all_queues)
+        return jobq__summaries_delete(store, all_queues, select_summary, bulk);
+
+    for (const jobq_record *listed = search->queues->first; listed && rc == 0;
+         listed = listed->next, i++)
+        if (search->is_likely[i])
+            rc = jobq__summaries_delete(store, listed->queue, select_summary, bulk);
+    /* A job that is still missing may have been moved to another queue after its push. */
+    if (rc == 0 && has_missing_job(bulk))
+        rc = jobq__summaries_delete(store, all_queues, select_summary, bulk);
+    return rc;
 }
 
 /* Deletes the jobs that may be done, and their summaries. */
 static int delete_done_in(deletion *bulk, const jobq_batch *queues)
 {
-    jobq__store *store = bulk->queue->store;
-    bool *must_search = jobq_batch_alloc(&bulk->memory, (queues->count + 1) * sizeof(bool));
-    int rc, knows_queues = 1;
+    summary_search search = {.queues = queues};
+    int rc = 0;
 
-    if (!must_search)
+    search.is_likely = jobq_batch_alloc(&bulk->memory, (queues->count + 1) * sizeof(bool));
+    if (!search.is_likely)
         return jobq__error_nomem();
-    for (size_t i = 0; i < bulk->count && knows_queues > 0; i++)
+    for (size_t i = 0; i < bulk->count && rc == 0 && !search.needs_all_queues; i++)
         if (bulk->targets[i].may_be_done)
-            knows_queues = mark_queues(store, bulk->targets[i].id, queues, must_search);
-    if (knows_queues < 0)
-        return knows_queues;
+            rc = add_likely_queues(bulk->queue->store, bulk->targets[i].id, &search);
 
-    rc = delete_undecided(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
-    for (const jobq_record *listed = queues->first; listed && rc == 0 && knows_queues;
-         listed = listed->next)
-        if (*must_search++)
-            rc = jobq__summaries_delete(store, listed->queue, select_summary, bulk);
-
-    /* Fall back to searching all queues. A job that is still missing may have been moved. */
-    if (rc == 0 && (!knows_queues || has_missing_job(bulk)))
-        rc = jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
-    return rc;
+    rc = rc ? rc : delete_undecided(bulk, JOBQ__ONLY_DONE, ALWAYS);
+    return rc ? rc : delete_summaries(bulk, &search);
 }
 
 /* Looks among the done jobs for those that were not found in another state. */
@@ -270,9 +330,10 @@ static int delete_done(deletion *bulk)
     int rc;
 
     for (deletion_target *target = bulk->targets; target < bulk->targets + bulk->count; target++)
-        if (target->result == JOBQ_ENOTFOUND) {
+        if (target->result == NOT_FOUND) {
             target->result = UNDECIDED;
-            has_any = target->may_be_done = true;
+            target->may_be_done = true;
+            has_any = true;
         }
     if (!has_any)
         return 0;
@@ -282,7 +343,7 @@ static int delete_done(deletion *bulk)
     return rc;
 }
 
-/* ---- flows ----------------------------------------------------------------------------------- */
+/* ---- stage 4: flows -------------------------------------------------------------------------- */
 
 typedef struct {
     const deletion *bulk;
@@ -328,6 +389,7 @@ static int64_t delete_flow(const deletion *bulk, deletion_target *target)
     return affected;
 }
 
+/* Finds a member with pending undos, by a dry run of the flow's deletion. */
 void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_out[JOBQ_ID_SIZE])
 {
     const deletion bulk = {.queue = queue,
@@ -340,6 +402,13 @@ void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_
 
 /* ---- results --------------------------------------------------------------------------------- */
 
+static int result_for_caller(const deletion_target *target, int64_t affected_jobs)
+{
+    if (target->result < 0)
+        return target->result;
+    return affected_jobs > 0 || target->result == IS_DUPLICATE ? 0 : JOBQ_ENOTFOUND;
+}
+
 /* Runs stage 4, and writes 0 or an error code for each id to `results`, which may be NULL. Returns
  * the number of affected jobs or an error code. */
 static int64_t delete_flows_and_collect_results(const deletion *bulk, int *results)
@@ -349,19 +418,13 @@ static int64_t delete_flows_and_collect_results(const deletion *bulk, int *resul
     for (size_t i = 0; i < bulk->count; i++) {
         deletion_target *target = &bulk->targets[i];
         const int64_t affected =
-            target->result == IS_FLOW ? delete_flow(bulk, target) : target->result == 0;
+            target->result == IS_FLOW ? delete_flow(bulk, target) : target->result == DELETED;
 
         if (affected < 0)
             return affected;
         total += affected;
-        if (!results)
-            continue;
-        if (target->result < 0)
-            results[i] = target->result;
-        else if (affected > 0 || target->result == IS_DUPLICATE)
-            results[i] = 0;
-        else
-            results[i] = JOBQ_ENOTFOUND;
+        if (results)
+            results[i] = result_for_caller(target, affected);
     }
     jobq__error_clear();
     return total;
@@ -387,6 +450,7 @@ static int init_deletion(deletion *bulk, jobq_queue *queue, const jobq_action *a
     return add_targets(bulk, action->ids, action->id_count);
 }
 
+/* Skips stage 3. This is for jobs that the caller has just read from the store. */
 int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
     deletion bulk;
@@ -400,7 +464,8 @@ int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned 
     deletion bulk;
     int rc = init_deletion(&bulk, queue, action, states);
 
-    /* A job that was pushed in an application's database transaction may not be enqueued yet. */
+    /* A job that was pushed in an application's database transaction may not be enqueued yet.
+     * Enqueue such jobs first, so that they can be found. */
     if (rc == 0 && states != JOBQ__ONLY_DEAD)
         rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = rc < 0 ? rc : delete_jobs(&bulk, states & ~(unsigned)JOBQ__ONLY_DONE);

@@ -1,23 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads and stores the bookkeeping for limits and pauses of job names, tags and arguments, as part
- * of the records that state.c keeps for a queue and its groups.
+ * Loads and stores the state that keeps jobs whose limit is full from holding up other jobs.
  *
- * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
- * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
- * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer. A job
+ * name, tag or argument with a limit or pause, here Export, is a "selector". Each group's waiting
+ * jobs are divided into "lanes" by their selectors, so that Alice's mails can pass her exports:
  *
- * A lane's "condition" is what its next job needs: room in the limits of certain selectors, and a
- * high enough priority. A "wait list" is a range of keys, one for each lane with the same
- * condition. It is sorted by "turn", the virtual time at which a lane is served next (fairness.h).
+ *     group   lane       jobs             condition (what the lane waits for)
+ *     alice   (base)     Mail, Mail       none
+ *     alice   {Export}   Export, Export   room in the limit of Export
+ *     bob     {Export}   Export           room in the limit of Export
  *
- * For example, each customer is a group, and the job name Export has a concurrency of 2. Each
- * customer's waiting exports are then one lane, and all those lanes are in one wait list. A "round"
- * (an iteration of the coordinator) reads that list only while fewer than 2 exports are ready or
- * running.
+ * Lanes with the same condition form a "wait list". Workers apply limits in "rounds", each of which
+ * loads the state, makes the allowed jobs ready and stores the state again. A round reads the list
+ * of the {Export} lanes only if another export may start, and serves the lowest `turn` first.
  *
- * The queue's record has the "usage" of each selector (how much of its limit is in use), followed
- * by the conditions of the wait lists. A group's record has its lanes.
+ * The state is in the queue's sorted key-value map:
+ *
+ *     the queue's record    each selector's usage (1 of 2 exports), and each wait list's condition
+ *     a group's record      its lanes
+ *     a wait list           one key (condition, turn, lane name) per lane, with an empty value
+ *
+ * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
  */
 #include "orchestration/limits/lanes.h"
 
@@ -54,6 +58,8 @@ jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
     return usage ? *usage : (jobq__usage){0};
 }
 
+/* Records that `count` jobs have, for example, become ready or ended. The flags (JOBQ_ADMISSION_*)
+ * say how those jobs counted against limits before, and how they count now. */
 void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
                                   uint8_t new_flags, int64_t count)
 {
@@ -65,6 +71,7 @@ void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors
     }
 }
 
+/* Returns how many more jobs the strictest of the selectors allows. */
 int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
 {
     int64_t room = INT32_MAX;
@@ -87,6 +94,8 @@ bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
+/* A condition also has the highest priority of the lane's jobs, or JOBQ__TOP_PRIORITY if that is
+ * unknown. A round that wants only jobs of at least `min_priority` can thus skip the lane. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority)
 {
@@ -120,7 +129,7 @@ static jobq__condition decode_condition(jobq__decoder *in)
 /* ---- wait lists ------------------------------------------------------------------------------ */
 
 /* Writes the prefix that all keys of a wait list share to the transaction's encoding buffer, and
- * returns that buffer. A complete key continues with the lane's turn and name. */
+ * returns that buffer. jobq__txn_encoded then returns a copy of the buffer's contents. */
 static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -130,10 +139,11 @@ static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
     return key;
 }
 
-static jobq_slice wait_list_key(jobq__txn *txn, jobq_slice group, const jobq__lane *lane)
+static jobq_slice wait_list_key(jobq__txn *txn, jobq_slice group, const jobq__lane *lane,
+                                jobq__condition condition)
 {
     const jobq_slice name = jobq__lane_name(txn, group, lane->selectors);
-    jobq__buf *key = begin_wait_list_key(txn, lane->stored_condition);
+    jobq__buf *key = begin_wait_list_key(txn, condition);
 
     jobq__encode_int(key, lane->turn);
     jobq__buf_add(key, name.p, name.n);
@@ -142,10 +152,14 @@ static jobq_slice wait_list_key(jobq__txn *txn, jobq_slice group, const jobq__la
 
 jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit)
 {
+    jobq_slice prefix;
+
     begin_wait_list_key(txn, list->condition);
-    return jobq__txn_prefix_range(txn, jobq__txn_encoded(txn), limit);
+    prefix = jobq__txn_encoded(txn);
+    return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
+/* Returns the lane's name in the i-th key that this round has read from the list. */
 jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out)
 {
     jobq__decoder in = jobq__decoder_of(list->page.items[i].key);
@@ -159,23 +173,28 @@ jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *
     return jobq__decode_rest(&in);
 }
 
-/* Finds or adds the wait list for a condition, and marks it as not empty. `has_key` is false for a
- * lane of the hidden default group, which has the jobs without a group. Every round loads that
- * group, so its lanes need no keys to be found. */
+static bool is_same_condition(jobq__condition a, jobq__condition b)
+{
+    return a.priority == b.priority && jobq__slice_equal(a.selectors, b.selectors);
+}
+
+/* Notes that a lane waits for the condition, and adds a wait list if there is none yet. `has_key`
+ * says whether the lane has a key in the list. Only the lanes of the default group do not. */
 static void register_wait_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
 {
     jobq__wait_list **link = &queue->lists;
 
-    while (*link && ((*link)->condition.priority != condition.priority ||
-                     !jobq__slice_equal((*link)->condition.selectors, condition.selectors)))
+    while (*link && !is_same_condition((*link)->condition, condition))
         link = &(*link)->next;
     if (!*link)
         *link = jobq__txn_alloc(queue->txn, sizeof(**link));
     if (!*link)
         return;
     (*link)->condition = condition;
-    (*link)->has_keys |= has_key;
-    (*link)->has_default_lane |= !has_key;
+    if (has_key)
+        (*link)->has_keys = true;
+    else
+        (*link)->has_default_lane = true;
 }
 
 static bool has_lanes(const jobq__wait_list *list)
@@ -215,18 +234,21 @@ static bool has_lane_waiting_for(const jobq__queue_lanes *queue, jobq_slice id)
     return false;
 }
 
+/* Records this round's job starts for the rate limits. If lanes wait because a rate such as 10 per
+ * minute is used up, this sets a timer, which causes a round when the next job may start. Returns
+ * whether any selector's limit is in use. */
 bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
 {
     bool is_in_use = false;
 
     for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
-        /* A rate limit sets a timer for when it allows the next start. A timer's subject names the
-         * group to load. This one only has to cause a round, so its group is empty. */
-        const jobq_slice subject = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
-        const bool has_waiting =
+        /* A timer is named like a lane, and its round loads the group in that name. This timer
+         * concerns no particular group, because the round finds the lanes in the wait lists. */
+        const jobq_slice timer_name = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
+        const bool lanes_wait_for_rate =
             !jobq__usage_has_permit(&item->usage) && has_lane_waiting_for(queue, item->id);
 
-        jobq__usage_end_round(queue->txn, &item->usage, subject, has_waiting);
+        jobq__usage_end_round(queue->txn, &item->usage, timer_name, lanes_wait_for_rate);
         is_in_use |= !jobq__usage_is_zero(&item->usage);
     }
     return is_in_use;
@@ -261,6 +283,8 @@ jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
 
 /* ---- the lanes of a group -------------------------------------------------------------------- */
 
+/* A lane has two conditions. `stored_condition` is the one in the group's record. Each round works
+ * out `condition` afresh (candidates.c), because a more urgent job may have arrived. */
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
 {
     const jobq__condition condition = {selectors, JOBQ__TOP_PRIORITY};
@@ -269,25 +293,27 @@ void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
         (jobq__lane){.selectors = selectors, .stored_condition = condition, .condition = condition};
 }
 
-/* Finds the lane with these selectors, or appends it. Returns `base` if that fails the
- * transaction. */
+/* A group's lanes are a linked list that starts at `base`. Finds the lane with these selectors, or
+ * appends it. If memory runs out, the transaction is marked as failed and `base` is returned. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors)
 {
-    jobq__lane *lane = base;
+    jobq__lane *last = base;
 
-    for (; !jobq__slice_equal(lane->selectors, selectors); lane = lane->next) {
-        if (lane->next)
-            continue;
-        lane->next = jobq__txn_alloc(txn, sizeof(*lane));
-        if (!lane->next)
-            return base;
-        jobq__lane_init(lane->next, selectors);
-    }
-    return lane;
+    if (jobq__slice_equal(base->selectors, selectors))
+        return base;
+    for (; last->next; last = last->next)
+        if (jobq__slice_equal(last->next->selectors, selectors))
+            return last->next;
+
+    last->next = jobq__txn_alloc(txn, sizeof(*last));
+    if (!last->next)
+        return base;
+    jobq__lane_init(last->next, selectors);
+    return last->next;
 }
 
-/* Even the base lane can have a condition: its first job may have too low a priority, or may match
- * a selector in a group whose jobs must stay in order. */
+/* Whether the lane belongs in a wait list. That can apply even to a base lane: its jobs may have
+ * too low a priority, or its group must run in order, so that mails wait behind an export. */
 bool jobq__lane_is_conditional(const jobq__lane *lane)
 {
     return lane->selectors.n > 0 || lane->condition.selectors.n > 0 ||
@@ -304,7 +330,7 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
         lane->turn = jobq__decode_int_in(in, 0, JOBQ__MAX_TURN);
         lane->stored_condition = decode_condition(in);
         if (jobq__decode_byte(in)) /* the lane is in a wait list */
-            lane->key = wait_list_key(txn, group, lane);
+            lane->key = wait_list_key(txn, group, lane, lane->stored_condition);
     }
 }
 
@@ -324,12 +350,25 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
     jobq__buf_addc(out, END);
 }
 
+/* Replaces the lane's key in the store. A NULL slice means that the lane has no key. */
+static void replace_key(jobq__txn *txn, jobq__lane *lane, jobq_slice key)
+{
+    if (jobq__slice_equal(key, lane->key))
+        return;
+    if (lane->key.p)
+        jobq__txn_delete(txn, lane->key);
+    if (key.p)
+        jobq__txn_put(txn, key, jobq__slice_text(""));
+    lane->key = key;
+}
+
 /* Puts each lane of a group into the wait list for its current condition, and removes it from its
  * old one. While the group's own limits are full, its lanes are in no list. */
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room)
 {
-    /* The hidden default group needs none; see register_wait_list. */
+    /* Jobs without a group are in a hidden default group. Every round loads that group, and so
+     * finds its lanes without keys. */
     const bool needs_keys = jobq__group_is_visible(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {
@@ -338,18 +377,14 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
         jobq_slice key = {0};
 
         lane->stored_condition = lane->condition;
+        /* A lane that begins to wait takes its group's place in line, and keeps it. Otherwise each
+         * of Alice's mails would send her exports to the back of their list. */
         if (is_waiting && lane->turn == 0)
             lane->turn = group_turn;
         if (is_listed)
             register_wait_list(queue, lane->condition, needs_keys);
         if (is_listed && needs_keys)
-            key = wait_list_key(queue->txn, group, lane);
-        if (jobq__slice_equal(key, lane->key))
-            continue;
-        if (lane->key.p)
-            jobq__txn_delete(queue->txn, lane->key);
-        if (key.p)
-            jobq__txn_put(queue->txn, key, jobq__slice_text(""));
-        lane->key = key;
+            key = wait_list_key(queue->txn, group, lane, lane->condition);
+        replace_key(queue->txn, lane, key);
     }
 }

@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which stored steps of a retried job are discarded, so that they run again. A step is a
- * named part of a handler whose outcome is stored among the job's attachments (key-value pairs that
- * are stored with the job). It may have an "undo", a function that compensates it. There are two
- * cases:
+ * Decides which steps of a retried job run again. A step is a named part of a handler. Its outcome
+ * is stored as a record, which later runs replay, so discarding the record makes the step run
+ * again. Suppose that a job has the steps "charge" and "ship", and that the "undo" (compensation)
+ * of "charge" is a refund. There are two cases:
  *
- * - jobq__discard_undone_steps: the job was undone and then retried. The steps since its last
- *   commit (the point before which nothing is undone) run again. Those that were undone get a new
- *   idempotency key, or an external service would ignore the second call.
- * - jobq__discard_for_retry: the user retries the job from a given step, or from the beginning.
+ * - jobq__discard_undone_steps: "ship" failed, the charge was refunded, and the job is retried.
+ *   Both steps run again. "charge" needs a new idempotency key, or the payment provider would
+ *   ignore it as a duplicate.
+ * - jobq__discard_for_retry: an operator retries the job from a given step, or from the beginning.
  *
- * Both only compute a list of writes, from the attachments in `undos->items`. record.h lists the
- * keys, and rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
+ * Both only compute a list of writes to the job's attachments, the key-value pairs that are stored
+ * with it. Their input, a jobq__undos, has all attachments (`items`) and counts of the `pending`
+ * and `done` undos. A step can have an attachment of each of these key types (JOBQ__KEY_*):
  *
- * A "fence" is the number of a job's delivery. A failed step has that of its run in
- * `failed_in_fence`, which makes a later retry run it again. If the handler has caught the failure,
- * the field is 0, and the failure is replayed. Setting it again thus makes the step run again
- * without deleting its record.
+ *     STEP        its record
+ *     UNDO        the record of its undo
+ *     GENERATION  a number that is hashed into its idempotency key
+ *     DISCARDED   a copy of a discarded record; see discard_step
+ *
+ * Rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
 #include "orchestration/steps/discard.h"
 
@@ -66,10 +69,10 @@ static void add_record_write(write_list *list, char key_type, const jobq__stored
     add_write(list, key_type, step, &encoded);
 }
 
-/* Gives an undone step a new idempotency key, by storing a new "generation", which is hashed into
- * that key. Also deletes the record of the finished undo, so that the step can be undone again. */
-static void renew_idempotency_key(write_list *list, const jobq__stored_step *step,
-                                  const jobq__step_record *undo)
+/* Gives an undone step a new idempotency key: its generation becomes the number of the run that
+ * undid it. Also deletes the record of the undo, so that the step can be undone again. */
+static void reset_undone_step(write_list *list, const jobq__stored_step *step,
+                              const jobq__step_record *undo)
 {
     jobq__buf generation = {0};
     jobq__step_key key;
@@ -99,27 +102,52 @@ static char key_type_of(jobq_kv item)
     return *(const char *)item.key.p;
 }
 
+static bool has_child_jobs(const jobq__stored_step *step)
+{
+    return step->record.flow_id != NULL;
+}
+
+/* Makes a failed step run again although its record is kept. A retry repeats the steps whose
+ * `failed_in_fence` has the number (fence) of an earlier run. If the handler caught the failure,
+ * that field was cleared so that later runs would replay the failure. This sets it again. */
+static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
+{
+    record->failed_in_fence = fence;
+}
+
 /* ---- after the job was undone ---------------------------------------------------------------- */
 
-/* Deletes the attachment if it is a step after the last commit, or a copy that discard_step has
- * kept. A step that has started child jobs (it has a flow_id) and has no undo is kept instead,
- * because new child jobs would repeat their effects. */
-static void prepare_to_run_again(write_list *list, jobq_kv item)
+static void restart_step(write_list *list, jobq__stored_step step)
 {
     const jobq__undos *undos = list->undos;
-    jobq__stored_step step;
     jobq__step_record undo;
-    const bool is_step = jobq__stored_step_read(item, JOBQ__KEY_STEP, &step);
 
-    if (is_step && step.record.position <= undos->commit_position)
+    /* A handler can "commit", which makes its earlier steps final. They were not undone. */
+    if (step.record.position <= undos->commit_position)
         return;
-    if (is_step && step.record.flow_id &&
-        !read_related_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
-        step.record.failed_in_fence = undos->last_fence; /* retries even a caught failure */
-        if (jobq__step_has_failed(&step.record))
+
+    /* Without an undo, the work of child jobs is still in effect, and new children would do it a
+     * second time. The record, which links to the existing children, is therefore kept. */
+    if (has_child_jobs(&step) && !read_related_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
+        if (jobq__step_has_failed(&step.record)) {
+            mark_failure_for_retry(&step.record, undos->last_fence);
             add_record_write(list, JOBQ__KEY_STEP, &step);
-    } else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED) {
-        add_deletion(list, item.key);
+        }
+        return;
+    }
+    add_deletion(list, step.key);
+}
+
+static void restart_steps(write_list *list)
+{
+    for (size_t i = 0; i < list->undos->item_count; i++) {
+        const jobq_kv item = list->undos->items[i];
+        jobq__stored_step step;
+
+        if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
+            restart_step(list, step);
+        else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED)
+            add_deletion(list, item.key); /* an unreadable record, or an obsolete copy */
     }
 }
 
@@ -132,12 +160,13 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     if (!allocate_writes(&list))
         return jobq__error_nomem();
     /* If no undo has run, all steps still have their effects, and are kept. */
-    for (size_t i = 0; undos->done > 0 && i < undos->item_count; i++)
-        prepare_to_run_again(&list, undos->items[i]);
+    if (undos->done > 0)
+        restart_steps(&list);
     for (size_t i = 0; i < undos->item_count; i++)
         if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
             undo.record.state == JOBQ_STEP_DONE)
-            renew_idempotency_key(&list, &undo, &undo.record);
+            reset_undone_step(&list, &undo, &undo.record);
+    /* This attachment holds the decision to undo the job, which no longer applies. */
     add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return list.is_out_of_memory ? jobq__error_nomem() : 0;
 }
@@ -164,7 +193,8 @@ static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
-/* Whether an earlier retry has kept a copy of the step that got further than this record. */
+/* Whether an earlier retry has kept a copy that must not be overwritten. For example, the step
+ * succeeded at first, and failed when that retry repeated it. */
 static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *step)
 {
     jobq__step_record copy;
@@ -175,22 +205,22 @@ static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *s
 
 /* Deletes the record of a step, unless it is a commit. Returns 0 or JOBQ_EINVAL.
  *
- * If undos may still have to run, a copy is kept under JOBQ__KEY_DISCARDED. The handler reaches an
- * undo by replaying the steps before it, so it needs this outcome even if the step never succeeds
- * again. */
+ * While undos are pending, a copy of the record is kept. Suppose that "reserve" and then "charge"
+ * have succeeded, and that "reserve" fails when it is repeated. The charge must now be refunded,
+ * but the handler only gets to that code by replaying the old, successful outcome of "reserve". */
 static int discard_step(write_list *list, const jobq__stored_step *step)
 {
     jobq__step_record undo;
 
     if (step->record.kind == JOBQ_STEP_KIND_COMMIT)
         return 0;
-    if (step->record.flow_id && read_related_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
+    if (has_child_jobs(step) && read_related_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
         undo.state != JOBQ_STEP_DONE)
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
     if (was_undone_alone(list->undos, step, &undo))
-        renew_idempotency_key(list, step, &undo);
+        reset_undone_step(list, step, &undo);
     if (list->undos->pending > 0 && !has_better_copy(list->undos, step))
         add_record_write(list, JOBQ__KEY_DISCARDED, step);
     add_deletion(list, step->key);
@@ -198,7 +228,8 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
 }
 
 /* Makes the step at which the retry starts run again. A sleep, or a step that has succeeded or was
- * undone, starts afresh. Any other keeps its record, and so its checkpoint or child jobs. */
+ * undone, starts afresh. Any other step keeps its record, so that it continues with its saved
+ * progress or its existing child jobs. */
 static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
 {
     jobq__step_record undo;
@@ -207,7 +238,7 @@ static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
         was_undone_alone(list->undos, &step, &undo))
         return discard_step(list, &step);
     if (jobq__step_has_failed(&step.record))
-        step.record.failed_in_fence = fence;
+        mark_failure_for_retry(&step.record, fence);
     add_record_write(list, JOBQ__KEY_STEP, &step);
     return 0;
 }
@@ -220,28 +251,52 @@ static bool belongs_to_undos(jobq_kv item)
            key_type == JOBQ__KEY_DISCARDED || key_type == *JOBQ__UNDO_REQUEST_KEY;
 }
 
+/* Discards all steps, and other attachments such as signals. The data of undos is kept, because the
+ * earlier runs' effects may still have to be undone. */
+static int retry_from_beginning(write_list *list)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < list->undos->item_count; i++) {
+        const jobq_kv item = list->undos->items[i];
+        jobq__stored_step step;
+
+        if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
+            rc = discard_step(list, &step);
+        else if (!belongs_to_undos(item))
+            add_deletion(list, item.key);
+    }
+    return rc;
+}
+
+static int retry_from_step(write_list *list, const jobq__stored_step *from, int64_t fence)
+{
+    const bool has_uncaught_failure =
+        from->record.state != JOBQ_STEP_DONE && from->record.failed_in_fence != 0;
+    jobq__stored_step step;
+    int rc = 0;
+
+    /* Every retry repeats such a step. The handler never got past it, so any steps that started
+     * later ran concurrently and do not depend on it. */
+    if (has_uncaught_failure)
+        return 0;
+
+    for (size_t i = 0; rc == 0 && i < list->undos->item_count; i++)
+        if (jobq__stored_step_read(list->undos->items[i], JOBQ__KEY_STEP, &step) &&
+            must_repeat(&step.record, &from->record))
+            rc = discard_step(list, &step);
+    /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
+    return rc ? rc : repeat_step(list, *from, fence);
+}
+
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {
     write_list list = {.undos = undos, .arena = arena, .out = out};
-    jobq__stored_step step;
-    int rc = allocate_writes(&list) ? 0 : jobq__error_nomem();
+    int rc;
 
-    /* A step with an uncaught failure runs again anyway. The handler never got past it, so any
-     * later steps belong to concurrent branches, and are kept. */
-    if (from && from->record.state != JOBQ_STEP_DONE && from->record.failed_in_fence)
-        return rc;
-
-    for (size_t i = 0; rc == 0 && i < undos->item_count; i++) {
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step)) {
-            if (!from || must_repeat(&step.record, &from->record))
-                rc = discard_step(&list, &step);
-        } else if (!from && !belongs_to_undos(undos->items[i])) {
-            add_deletion(&list, undos->items[i].key);
-        }
-    }
-    /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
-    if (rc == 0 && from)
-        rc = repeat_step(&list, *from, fence);
+    if (!allocate_writes(&list))
+        return jobq__error_nomem();
+    rc = from ? retry_from_step(&list, from, fence) : retry_from_beginning(&list);
     return list.is_out_of_memory ? jobq__error_nomem() : rc;
 }

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling. Each signal is written as a byte to a self-pipe, which is read by the master
- * (the process that supervises a pool of children) or by an inline worker (one that runs handlers
- * in its own process). Different signals that are pending together arrive in no particular order.
+ * Signal handling for each kind of worker process:
  *
- * Children install no-op handlers, because a service manager may signal every process of the
- * service. Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they
- * perform the default action.
+ * - The master supervises a pool of children. Its signal handlers write each signal as a byte to a
+ *   self-pipe, which its main loop reads. Signals that are pending together arrive in any order.
+ * - An inline worker runs jobs in its own process. It uses the pipe like a master.
+ * - A child runs jobs for the master. A service manager may send SIGTERM to every process of the
+ *   service, but only the master should react, so a child has no-op handlers. SIG_IGN would not do,
+ *   because the programs that a job executes would inherit it.
+ * - The dispatcher fetches jobs for the children. It runs no jobs, and so uses SIG_IGN.
+ *
+ * SIGURG interrupts the running job of a child or inline worker, for example at its timeout.
  *
  * A job may change signal handlers, timers or the signal mask. Their state before the first job is
  * saved as the baseline, and is restored between jobs.
@@ -25,27 +29,29 @@
 #include "util/error.h"
 #include "util/fd.h"
 
-enum { INLINE = 1, POOL = 2 }; /* an inline worker, or the master of a pool */
+/* How this process uses the self-pipe. It has NO_PIPE while no worker runs, and if it is a child or
+ * the dispatcher. */
+enum { NO_PIPE = 0, INLINE = 1, MASTER = 2 };
 
 /* The signals that a worker takes over, and the modes in which it does. */
 static const struct {
     int signal_number, modes;
     bool keep_ignored; /* preserve an inherited SIG_IGN, as set by nohup */
 } watched[] = {
-    {SIGTERM, INLINE | POOL, false}, {SIGINT, INLINE | POOL, false},
-    {SIGQUIT, INLINE | POOL, false}, {SIGHUP, INLINE | POOL, true},
-    {SIGUSR1, INLINE | POOL, false}, {SIGUSR2, INLINE | POOL, false},
-    {SIGCONT, INLINE | POOL, false}, {SIGCHLD, POOL, false},
-    {SIGPIPE, POOL, false},
+    {SIGTERM, INLINE | MASTER, false}, {SIGINT, INLINE | MASTER, false},
+    {SIGQUIT, INLINE | MASTER, false}, {SIGHUP, INLINE | MASTER, true},
+    {SIGUSR1, INLINE | MASTER, false}, {SIGUSR2, INLINE | MASTER, false},
+    {SIGCONT, INLINE | MASTER, false}, {SIGCHLD, MASTER, false},
+    {SIGPIPE, MASTER, false},
 };
 enum { WATCHED = JOBQ_ARRAY_LENGTH(watched) };
 
 /* What jobq__signals_install has set up, and the previous state that it replaced. */
 static struct {
-    int mode; /* INLINE or POOL; 0 without a worker, and in the processes that the master forks */
+    int mode; /* NO_PIPE, INLINE or MASTER */
     int pipe[2];
     pid_t owner; /* a signal handler that sees another pid is in a process forked by a job */
-    struct sigaction old[WATCHED], old_sigurg; /* SIGURG interrupts a running job */
+    struct sigaction old[WATCHED], old_sigurg;
     bool has_sigurg; /* an inline worker has installed its SIGURG handler */
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
@@ -75,7 +81,10 @@ static atomic_bool wakeup_pending;
 static void (*interrupt_hook)(void *user_data);
 static void *interrupt_user_data;
 
-/* Performs the signal's default action, in a process forked by a job. */
+/* ---- signal handlers ------------------------------------------------------------------------- */
+
+/* A process that a job forks inherits our handlers, but SIGTERM, for example, should still end it.
+ * The handlers therefore call this function in such a process. */
 static void run_default_action(int signal_number)
 {
     struct sigaction sa = {.sa_handler = SIG_DFL};
@@ -90,7 +99,7 @@ static void run_default_action(int signal_number)
 
 static void queue_signal(int signal_number)
 {
-    const int saved = errno;
+    const int saved_errno = errno;
     const char byte = (char)signal_number;
     ssize_t n = 0;
 
@@ -103,27 +112,29 @@ static void queue_signal(int signal_number)
      * job. */
     if (interrupt_hook && installed.mode == INLINE)
         interrupt_hook(interrupt_user_data);
-    errno = saved;
+    errno = saved_errno;
 }
 
 static void ignore_signal(int signal_number)
 {
-    const int saved = errno;
+    const int saved_errno = errno;
 
     if (getpid() != installed.owner)
         run_default_action(signal_number);
-    errno = saved;
+    errno = saved_errno;
 }
 
 static void on_interrupt(int signal_number)
 {
-    const int saved = errno;
+    const int saved_errno = errno;
 
     (void)signal_number;
     if (interrupt_hook)
         interrupt_hook(interrupt_user_data);
-    errno = saved;
+    errno = saved_errno;
 }
+
+/* ---- the master and the inline worker -------------------------------------------------------- */
 
 static void set_handler(int signal_number, void (*handler)(int), int flags, struct sigaction *old)
 {
@@ -133,6 +144,7 @@ static void set_handler(int signal_number, void (*handler)(int), int flags, stru
     sigaction(signal_number, &sa, old);
 }
 
+/* In these three functions, `i` is an index into `watched`. */
 static bool is_handled_in_mode(size_t i)
 {
     return watched[i].modes & installed.mode;
@@ -143,15 +155,20 @@ static bool stays_ignored(size_t i)
     return watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN;
 }
 
+static bool is_taken_over(size_t i)
+{
+    return is_handled_in_mode(i) && !stays_ignored(i);
+}
+
 int jobq__signals_install(bool pool)
 {
     sigset_t unblock;
 
-    if (installed.mode)
+    if (installed.mode != NO_PIPE)
         return jobq__error_set(JOBQ_EINVAL, "another worker is running in this process");
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
-    installed.mode = pool ? POOL : INLINE;
+    installed.mode = pool ? MASTER : INLINE;
     baseline.saved = false;
     atomic_store(&wakeup_pending, false);
     installed.owner = getpid();
@@ -170,9 +187,10 @@ int jobq__signals_install(bool pool)
     return 0;
 }
 
+/* Makes signals interrupt the jobs of an inline worker. Call jobq__signals_install first. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
 {
-    if (!installed.mode || installed.has_sigurg)
+    if (installed.mode == NO_PIPE || installed.has_sigurg)
         return;
     interrupt_hook = interrupt;
     interrupt_user_data = user_data;
@@ -190,7 +208,7 @@ static void close_pipe(void)
 
 void jobq__signals_restore(void)
 {
-    if (!installed.mode || installed.owner != getpid())
+    if (installed.mode == NO_PIPE || installed.owner != getpid())
         return;
     for (size_t i = 0; i < WATCHED; i++)
         if (is_handled_in_mode(i))
@@ -200,29 +218,38 @@ void jobq__signals_restore(void)
     installed.has_sigurg = false;
     interrupt_hook = NULL;
     pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
-    installed.mode = 0;
+    installed.mode = NO_PIPE;
     close_pipe();
 }
 
-/* Replaces the master's signal handlers in a process that it has forked. `handler` is ignore_signal
- * in a child, and SIG_IGN in the dispatcher (the process that fetches jobs). SIGCHLD, and in a
- * child SIGPIPE, get the application's actions back. The caller unblocks the signals afterwards. */
-static void reset_after_fork(void (*handler)(int))
+/* ---- forked processes ------------------------------------------------------------------------ */
+
+typedef enum { CHILD, DISPATCHER } forked_role;
+
+/* Replaces the master's signal handlers in a process that it has forked, and closes the pipe. The
+ * caller unblocks the signals afterwards. */
+static void reset_after_fork(forked_role role)
 {
     for (size_t i = 0; i < WATCHED; i++) {
-        if (!is_handled_in_mode(i))
+        const struct sigaction *application_action = &installed.old[i];
+
+        if (!is_taken_over(i))
             continue;
-        if (stays_ignored(i))
-            continue;
-        if (watched[i].signal_number == SIGCHLD)
-            sigaction(SIGCHLD, &installed.old[i], NULL);
-        else if (watched[i].signal_number != SIGPIPE)
-            set_handler(watched[i].signal_number, handler, SA_RESTART, NULL);
-        else if (handler != SIG_IGN) /* the dispatcher keeps ignoring SIGPIPE */
-            sigaction(SIGPIPE, &installed.old[i], NULL);
+        switch (watched[i].signal_number) {
+        case SIGCHLD:
+            sigaction(SIGCHLD, application_action, NULL);
+            break;
+        case SIGPIPE: /* the dispatcher keeps ignoring it, like the master */
+            if (role == CHILD)
+                sigaction(SIGPIPE, application_action, NULL);
+            break;
+        default:
+            set_handler(watched[i].signal_number, role == CHILD ? ignore_signal : SIG_IGN,
+                        SA_RESTART, NULL);
+        }
     }
     close_pipe();
-    installed.mode = 0;
+    installed.mode = NO_PIPE;
 }
 
 void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
@@ -230,7 +257,7 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
     sigset_t mask;
 
     installed.owner = getpid();
-    reset_after_fork(ignore_signal);
+    reset_after_fork(CHILD);
     interrupt_hook = interrupt;
     interrupt_user_data = user_data;
     /* No SA_RESTART, because the signal must interrupt blocking calls. */
@@ -238,6 +265,26 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
     /* A signal blocked by the worker's parent would stay blocked in every subprocess of a job. */
     sigemptyset(&mask);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
+}
+
+void jobq__signals_dispatcher(void)
+{
+    reset_after_fork(DISPATCHER);
+    pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
+}
+
+/* Restores all default actions, except for a SIGHUP that nohup ignores, and unblocks everything. */
+void jobq__signals_reset_for_exec(void)
+{
+    struct sigaction hangup;
+    sigset_t none;
+
+    sigaction(SIGHUP, NULL, &hangup);
+    for (int signal_number = 1; signal_number < NSIG; signal_number++)
+        if (signal_number != SIGHUP || hangup.sa_handler != SIG_IGN)
+            set_handler(signal_number, SIG_DFL, 0, NULL);
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
 }
 
 /* Installs `handler` for crashes, and for the signal by which the master asks for a stack trace
@@ -258,11 +305,13 @@ void jobq__signals_handle_fatal(void (*handler)(int))
             sigaction(signals[i], &action, NULL);
 }
 
+/* ---- the baseline ---------------------------------------------------------------------------- */
+
 /* Installs and unblocks the worker's handlers again before the baseline is saved, because the
  * application's `child.started` listener may have changed them. */
 static void reinstall_own_handlers(void)
 {
-    const bool is_child = installed.mode == 0;
+    const bool is_child = installed.mode == NO_PIPE;
     sigset_t unblock;
 
     sigemptyset(&unblock);
@@ -271,13 +320,10 @@ static void reinstall_own_handlers(void)
         sigaddset(&unblock, SIGURG);
     }
     for (size_t i = 0; i < WATCHED; i++) {
-        if (installed.mode != INLINE || !is_handled_in_mode(i) ||
-            watched[i].signal_number == SIGPIPE)
-            continue;
-        if (stays_ignored(i))
-            continue;
-        set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
-        sigaddset(&unblock, watched[i].signal_number);
+        if (installed.mode == INLINE && is_taken_over(i)) {
+            set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
+            sigaddset(&unblock, watched[i].signal_number);
+        }
     }
     pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
 }
@@ -305,24 +351,24 @@ static bool is_own_signal(int signal_number)
     return false;
 }
 
-/* Restores the baseline's signal mask. A signal that a job has blocked and left pending could kill
- * the process once it is unblocked, so it is discarded first, by ignoring it for a moment. Only the
- * signals that an inline worker handles itself stay pending. */
-static void restore_mask(void)
+/* Discards the signals that are pending only because a job has blocked them. A SIGALRM, for
+ * example, would kill the process as soon as it is unblocked. The worker's own signals are kept, so
+ * that an inline worker still sees a SIGTERM. */
+static void discard_signals_blocked_by_job(void)
 {
     sigset_t pending;
     struct sigaction old;
 
     sigpending(&pending);
     for (int signal_number = 1; signal_number < NSIG; signal_number++) {
-        if (sigismember(&pending, signal_number) != 1 ||
-            sigismember(&baseline.mask, signal_number) || is_own_signal(signal_number))
-            continue;
-        set_handler(signal_number, SIG_IGN, 0, &old);
-        sigaction(signal_number, &old, NULL);
+        const bool was_blocked_by_job = sigismember(&pending, signal_number) == 1 &&
+                                        !sigismember(&baseline.mask, signal_number);
+
+        if (was_blocked_by_job && !is_own_signal(signal_number)) {
+            set_handler(signal_number, SIG_IGN, 0, &old); /* ignoring a signal discards it */
+            sigaction(signal_number, &old, NULL);
+        }
     }
-    jobq__signals_reset_handlers(/* all */ false);
-    pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
 }
 
 /* The first call saves the baseline. Later calls return the timers and the mask to it. */
@@ -338,10 +384,15 @@ void jobq__signals_reset_timers_and_mask(void)
     for (size_t i = 0; i < TIMERS; i++)
         if (!baseline.timer_running[i])
             setitimer(timers[i], &stopped, NULL);
-    mask = baseline.mask; /* the kernel writes only a part of the set */
+    mask = baseline.mask; /* for memcmp, because the next call fills only a part of the set */
     pthread_sigmask(SIG_SETMASK, NULL, &mask);
-    if (memcmp(&mask, &baseline.mask, sizeof(mask)) != 0)
-        restore_mask();
+    if (memcmp(&mask, &baseline.mask, sizeof(mask)) == 0)
+        return;
+
+    discard_signals_blocked_by_job();
+    /* The signals that are still pending must reach the worker's handlers, not the job's. */
+    jobq__signals_reset_handlers(/* all */ false);
+    pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
 }
 
 static bool has_sigchld_handler(void)
@@ -356,29 +407,15 @@ static bool has_sigchld_handler(void)
  * loop such as libuv installs it only once, for its first subprocess. */
 void jobq__signals_reset_handlers(bool all)
 {
-    for (size_t i = 0; baseline.saved && i < RESTORED; i++)
-        if (all || restored[i] != SIGCHLD || !has_sigchld_handler())
+    for (size_t i = 0; baseline.saved && i < RESTORED; i++) {
+        const bool keeps_handler = !all && restored[i] == SIGCHLD && has_sigchld_handler();
+
+        if (!keeps_handler)
             sigaction(restored[i], &baseline.actions[i], NULL);
+    }
 }
 
-void jobq__signals_dispatcher(void)
-{
-    reset_after_fork(SIG_IGN);
-    pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
-}
-
-void jobq__signals_reset_for_exec(void)
-{
-    struct sigaction hangup;
-    sigset_t none;
-
-    sigaction(SIGHUP, NULL, &hangup);
-    for (int signal_number = 1; signal_number < NSIG; signal_number++)
-        if (signal_number != SIGHUP || hangup.sa_handler != SIG_IGN)
-            set_handler(signal_number, SIG_DFL, 0, NULL);
-    sigemptyset(&none);
-    pthread_sigmask(SIG_SETMASK, &none, NULL);
-}
+/* ---- the self-pipe --------------------------------------------------------------------------- */
 
 int jobq__signals_fd(void)
 {
@@ -399,6 +436,7 @@ int jobq__signals_next(void)
     return 0;
 }
 
+/* Wakes an inline worker's loop, from any thread. */
 void jobq__signals_wake(void)
 {
     if (installed.mode == INLINE && installed.owner == getpid() &&

@@ -1,23 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks the writes that must reach the store before a job starts. There are three kinds
- * (JOBQ__WRITE_AHEAD_*):
- * - START adds the job to the running list, the store's list of this worker's running jobs. If the
- *   worker dies, only listed jobs count as crashed. A job's last allowed attempt must be listed, or
- *   it could run twice. So must a job that was "rescued" from a dead worker, which it may have
- *   killed.
+ * Holds a fetched job back until the store has recorded that it starts. Most jobs do not need this.
+ *
+ * The store keeps a "running list" for each worker. If the worker dies, the listed jobs count as
+ * crashed, and its other jobs are requeued without using a try. A job with tries=1 must therefore
+ * be listed before it starts, or it could run twice.
+ *
+ * delivery->write_ahead says which writes a job needs (JOBQ__WRITE_AHEAD_*):
+ * - START adds the job to the running list.
  * - KEY releases the unique key of a job that is unique only until it starts.
  * - RATE reports the start to the job's rate limit.
  *
- * assign.c requests the writes when a child process has room for the job. They are sent in the next
- * exchange (the store call that acknowledges and fetches jobs). This file adds START to that call,
- * and progress.c adds the other two.
+ * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs:
+ * 1. When a child process has room for the job, assign.c calls jobq__write_ahead_request.
+ * 2. jobq__write_ahead_attach adds START to the next exchange. progress.c adds KEY and RATE.
+ * 3. After the exchange, jobq__write_ahead_complete sets the job's `marked_running`, which means
+ *    that it is listed. KEY and RATE are confirmed in `writes_done`. The job can now start.
  */
 #include "worker/scheduler/write_ahead.h"
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 
+/* `rescued` means that the job's previous worker died. The job may have been the cause, so it is
+ * listed to make sure that another crash counts. */
 uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued)
 {
     uint8_t flags = 0;
@@ -36,15 +42,20 @@ static bool must_be_listed(const jobq__inflight *inflight)
     return inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_START;
 }
 
-/* Whether a store call has failed since a job that needs START was fetched. Its reservation may
- * have been lost, so it must be fetched again. */
+static bool is_start_missing(const jobq__inflight *inflight)
+{
+    return must_be_listed(inflight) && !inflight->marked_running;
+}
+
+/* Whether a job that needs START must be fetched again, because a store call has failed since its
+ * fetch. During the outage, the store may have given the job to another worker. */
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return must_be_listed(inflight) &&
            inflight->delivery->delivered_mono_ms <= scheduler->outage->last_failure_ms;
 }
 
-/* Returns the KEY and RATE writes that the job still needs. marked_running tracks START. */
+/* Returns the KEY and RATE writes that the job still needs. */
 uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight)
 {
     return inflight->delivery->write_ahead & (JOBQ__WRITE_AHEAD_KEY | JOBQ__WRITE_AHEAD_RATE) &
@@ -57,10 +68,11 @@ bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *infli
 {
     inflight->has_room_in_child = true;
     inflight->writes_wanted = jobq__write_ahead_missing(inflight);
-    if (!inflight->writes_wanted && (inflight->marked_running || !must_be_listed(inflight)))
-        return false;
-    scheduler->write_ahead->pending++;
-    return true;
+    if (inflight->writes_wanted || is_start_missing(inflight)) {
+        scheduler->write_ahead->pending++;
+        return true;
+    }
+    return false;
 }
 
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
@@ -75,65 +87,89 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-/* Appends the jobs that the store already knows as running to the list, which has n entries.
- * Returns its new length. */
-static size_t add_marked(jobq__scheduler *scheduler, const jobq__inflight_list *inflights, size_t n)
+typedef struct {
+    jobq_lease_token *tokens; /* each identifies the reservation of one job */
+    size_t count;
+} running_list;
+
+static void add_job(running_list *list, const jobq__inflight *inflight)
+{
+    list->tokens[list->count++] = inflight->delivery->token;
+}
+
+/* A listed job leaves the list if this worker has lost its reservation. */
+static bool stays_listed(const jobq__inflight *inflight)
+{
+    return inflight->marked_running && !inflight->lost;
+}
+
+/* A job that has run stays listed until its outcome is stored. If the worker died before that, the
+ * store would otherwise take the job for unstarted, and let it run again. */
+static bool stays_listed_after_end(const jobq__inflight *inflight)
+{
+    return stays_listed(inflight) && must_be_listed(inflight) &&
+           jobq__outcome_was_started(inflight->outcome);
+}
+
+static void add_listed_jobs(running_list *list, const jobq__inflight_list *inflights)
 {
     for (const jobq__inflight *inflight = inflights->first; inflight; inflight = inflight->next)
-        if (inflight->marked_running && !inflight->lost)
-            scheduler->write_ahead->running[n++] = inflight->delivery->token;
-    return n;
+        if (stays_listed(inflight))
+            add_job(list, inflight);
 }
 
-static size_t list_unfinished(jobq__scheduler *scheduler)
+/* Adds the listed jobs that are about to start or are running. */
+static void add_unfinished_jobs(running_list *list, const jobq__scheduler *scheduler)
 {
-    size_t n = add_marked(scheduler, &scheduler->jobs->prefetched, 0);
-
+    add_listed_jobs(list, &scheduler->jobs->prefetched);
     for (size_t i = 0; i < scheduler->child_count; i++)
-        n = add_marked(scheduler, &scheduler->children[i].assigned, n);
-    return n;
+        add_listed_jobs(list, &scheduler->children[i].assigned);
 }
 
-/* Appends the finished attempts, which stay listed until their outcome is stored, and returns the
- * list's new length. An exchange passes only_postponed, because it stores all outcomes itself,
- * except those that were postponed by a database lock. */
-static size_t add_ended(jobq__scheduler *scheduler, size_t n, bool only_postponed)
-{
-    for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
-         inflight = inflight->next)
-        if (inflight->marked_running && !inflight->lost && must_be_listed(inflight) &&
-            jobq__outcome_was_started(inflight->outcome) &&
-            (inflight->postponed || !only_postponed))
-            scheduler->write_ahead->running[n++] = inflight->delivery->token;
-    return n;
-}
-
+/* Builds the list for a heartbeat in write_ahead->running, and returns its length. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
 {
-    return add_ended(scheduler, list_unfinished(scheduler), /* only_postponed */ false);
+    running_list list = {.tokens = scheduler->write_ahead->running};
+
+    add_unfinished_jobs(&list, scheduler);
+    for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
+         inflight = inflight->next)
+        if (stays_listed_after_end(inflight))
+            add_job(&list, inflight);
+    return list.count;
 }
 
-/* Whether a child has room for the job, and its start has yet to be recorded. */
-static bool is_requested(const jobq__inflight *inflight)
+static bool is_start_requested(const jobq__inflight *inflight)
 {
-    return inflight->has_room_in_child && must_be_listed(inflight) && !inflight->marked_running;
+    return inflight->has_room_in_child && is_start_missing(inflight);
 }
 
 /* Adds the requested starts to the exchange. The store replaces the whole running list, so the jobs
  * that are listed already are sent again. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
-    size_t marked, n;
+    running_list list = {.tokens = scheduler->write_ahead->running};
+    bool has_new_job = false;
 
     if (scheduler->write_ahead->pending == 0)
         return;
-    marked = n = add_ended(scheduler, list_unfinished(scheduler), /* only_postponed */ true);
+
+    add_unfinished_jobs(&list, scheduler);
+    /* This exchange stores the outcomes of the ended jobs, so they can leave the list. The
+     * exception is an outcome that is postponed because another transaction has locked the job. */
+    for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
+         inflight = inflight->next)
+        if (stays_listed_after_end(inflight) && inflight->postponed)
+            add_job(&list, inflight);
+
     for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        if (is_requested(inflight))
-            scheduler->write_ahead->running[n++] = inflight->delivery->token;
-    exchange->running = scheduler->write_ahead->running;
-    exchange->running_count = n > marked ? n : 0; /* sent only if it has a new job */
+        if (is_start_requested(inflight)) {
+            add_job(&list, inflight);
+            has_new_job = true;
+        }
+    exchange->running = list.tokens;
+    exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
 }
 
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange)
@@ -141,14 +177,14 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
     if (exchange->running_count == 0)
         return;
     if (!exchange->running_stored) {
-        /* The lease was lost or the exchange failed, so these jobs must not start. Requeue them and
-         * request a lease renewal. The renewal detects a lost lease. It also overwrites the running
-         * list, in case the failed exchange did store it. */
+        /* The exchange failed, or the store regards this worker as dead, so the jobs must not
+         * start. A failed exchange may still have stored the list. Marking the list as stale causes
+         * a heartbeat, which overwrites it and also shows whether the worker has lost its jobs. */
         scheduler->jobs->running_list_is_stale = true;
         jobq__jobs_requeue_prefetched(scheduler);
         return;
     }
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        inflight->marked_running |= is_requested(inflight);
+        inflight->marked_running |= is_start_requested(inflight);
 }

@@ -8,9 +8,10 @@ attempt: done, failed or released. job._kind says where a Job came from:
     "reserved"  Queue.reserve() returned it, and the outcome is stored at once.
     "event"     It only describes a job to a listener.
 
-A job is owned for a limited time, its lease. A dead job has failed permanently. A step is a part of
-a handler whose result is stored, and its undo is a function that reverses it. A flow is a chain,
-batch or graph of jobs, which are its members.
+A handler can consist of steps, such as charging a card, and a step can have an undo, such as a
+refund. Before a job that gives up becomes dead (permanently failed), its handler is run again,
+replaying the stored steps, to reach and call those undos. The methods that end an attempt therefore
+have to take undos into account. For a job without steps, that code has no effect.
 """
 from __future__ import annotations
 
@@ -39,7 +40,7 @@ def _check_may_set_outcome(job: Job, method: str) -> None:
     """Raises RuntimeError or LeaseLost unless `method` may set the job's outcome now."""
     if job._kind == "event":
         raise RuntimeError(f"{method}(): the job of an event is read-only")
-    if job._lease_lost:
+    if job._lease_lost:  # the reservation has ended, so another worker may have the job
         raise _interruption("lease_lost")
     if job._outcome is not None:
         outcome = _core.outcome_name(job._outcome[0])
@@ -52,14 +53,33 @@ def _check_may_set_outcome(job: Job, method: str) -> None:
 
 
 def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> None:
+    """Implements retry() and release(error=...), which both use up a try."""
     if error is not None and not isinstance(error, BaseException):
         raise TypeError(f"{method}(): error must be an exception or None, got {error!r}")
     _check_may_set_outcome(job, method)
     if error is not None:
         record_error(job, error)
         if isinstance(ungrouped(error), StepError):
-            job._give_up()  # if the job is now dead, its undos run first
+            # A step has failed for good. If this was the last try, the undos must run.
+            job._give_up()
     job._set_outcome(_core.OUTCOME_FAILED, delay, None)
+
+
+def _fail_if_undos_cannot_continue(job: Job) -> None:
+    """Keeps a job from Queue.reserve() that is being undone from being released forever.
+
+    Suppose that "charge" must be undone, but the code always calls release() before it reaches that
+    step. _check_undos() detects this, and makes the job dead whichever outcome is set afterwards.
+    """
+    has_used_steps = job._run is not None
+    if has_used_steps and job.is_undoing():
+        job._check_undos()
+
+
+def _request_undos(job: Job) -> None:
+    """If undos are pending, suspends the job. They run next, and only then is the job dead."""
+    job._give_up()
+    job._suspend_to_undo(_core.OUTCOME_FAILED_BY_HANDLER)
 
 
 class JobMethods:
@@ -80,10 +100,8 @@ class JobMethods:
         if error is not None:
             return _fail_attempt(self, "release", delay, error)
         _check_may_set_outcome(self, "release")
-        if self._kind == "reserved" and self._run is not None and self.is_undoing():
-            # This fails the job if it has not reached the step to undo. It could otherwise be
-            # released and run again forever.
-            self._check_undos()
+        if self._kind == "reserved":
+            _fail_if_undos_cannot_continue(self)
         self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
 
     def throttle(self: Any, delay: Seconds) -> None:
@@ -106,13 +124,12 @@ class JobMethods:
             raise TypeError("fail(): reason must be a string or an exception")
         _check_may_set_outcome(self, "fail")
         if is_replaying_to_undo(self):
-            # The job has already failed, and runs again only to reach an undo. An outcome would
-            # keep another asyncio task of the handler from running that undo.
+            # An earlier run has failed the job, and the replay has come to fail() again. Ending the
+            # attempt here would keep the handler's other asyncio tasks from reaching their undos.
             return
         record_error(self, reason)
         if undo and self._has_steps:
-            self._give_up()
-            self._suspend_to_undo(_core.OUTCOME_FAILED_BY_HANDLER)
+            _request_undos(self)
         self._set_outcome(_core.OUTCOME_FAILED_BY_HANDLER, None, None)
 
     def delete(self: Any) -> None:
@@ -192,7 +209,7 @@ class JobMethods:
         return job._done_statement(placeholders_of(paramstyle), result)
 
     def result_of(self: Any, key: str | int | None = None) -> Any:
-        """Reads the result of another member of this job's flow from the store.
+        """Reads the result of another member of this job's flow (its chain, batch or graph).
 
         `key` is the member's key in graph(), or its position in chain() or batch(). In a chain,
         None means the previous member, or the last member if this job is a callback.

@@ -8,25 +8,20 @@
 --   ARGV[2]     1 for a dry run
 --   ARGV[3..]   for each job:
 --                 - its id
---                 - its fence as the caller read it; a job with attachments that
---                   has run since then is not moved
---                 - the latest due time that it may have afterwards; this applies only to a job
---                   that waits, or has waited, for a limit of the source
+--                 - its fence (total number of deliveries) as the caller read it
+--                 - the due time that keeps its place in line; see move_waiting
 --
 -- Returns one result per job:
 --   0               it was moved
---   JOBQ_ENOTFOUND  the source has no such job in that state, or see the fence above
---   JOBQ_EPENDING   it is a successor or has one, and the two must stay in one queue
+--   JOBQ_ENOTFOUND  the source has no such job in that state, or the caller must check it again
+--   JOBQ_EPENDING   it shares its unique key with another job, so the two must stay in one queue
 --   JOBQ_EEXISTS    its unique key is taken in the target
 --
--- Terms:
---   record       a delayed, blocked, done or dead job, stored in the hash :jobs
---   attachments  values stored with a job, such as saved step results and signals
---   fence        a job's total number of deliveries, which is never reset
---   successor    a job that waits for another job to release its unique key
---   group        a name, such as a customer, that jobs share for concurrency and rate limits
---   admission    flags that say how a job counts against concurrency and rate limits, or 0
---   journal      the queue's log of job events, from which workers update limits and flows
+-- A ready job is an entry of a stream. A job that is delayed, dead or blocked (held back by a
+-- concurrency or rate limit) is a "record" in the hash :jobs. The script reads either kind into a
+-- record, stores that in the target, and deletes the original. In a record, `job` is the encoded
+-- job as it was pushed, and `meta` encodes what changes, such as its counters and due time.
+-- Attachments are further values that are stored with a job, such as the results of its steps.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -47,29 +42,33 @@ local source, target, moves_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', AR
 local DEFAULT_GROUP = '\1' -- a queue with limits gives this group to jobs that have none
 
 -- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
--- ("priority:entry id") and `progress`. Returns nil if the job is reserved or gone. The record
--- includes the counters and cancel request of earlier deliveries.
+-- ("stream number:entry id") and `progress`. Returns nil if the job is reserved or gone.
 local function read_ready(id, location)
-    local priority, entry_id = split_location(location)
-    local job, encoded_meta = read_entry(source .. ':p' .. priority, entry_id)
-    local consumer, delivery_count = read_pending(source .. ':p' .. priority, entry_id)
+    local stream_number, entry_id = split_location(location)
+    local job, entry_meta = read_entry(source .. ':p' .. stream_number, entry_id)
+    local consumer, delivery_count = read_pending(source .. ':p' .. stream_number, entry_id)
     if not job or worker_of(consumer) then
         return nil
     end
 
-    encoded_meta = redelivery_meta(source, priority, entry_id, job, encoded_meta)
-    local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+    -- A stream entry cannot be changed. If the job was delivered before, for example to a worker
+    -- that died, its crash counters, progress and cancel request are therefore in other keys. They
+    -- are merged into the record here, so that they move with the job.
+    local stored_meta = redelivery_meta(source, stream_number, entry_id, job, entry_meta)
+    local meta = decode_meta(stored_meta, entry_id, delivery_count)
     local rescue_counters = call('HGET', source .. ':rescued', location)
     local progress = call('HGET', source .. ':delivery', PROGRESS_PREFIX .. location)
     if rescue_counters then
         merge_rescue_counters(meta, rescue_counters)
     end
-    meta.has_detail = meta.has_detail or progress
+    meta.has_detail = meta.has_detail or progress -- move_data puts the progress into :detail
     meta.has_attachments = meta.fence > 0 and job_has_attachments(source, id)
-    meta = encode_meta(meta, cancel_request(source, location, encoded_meta))
+    local merged_meta = encode_meta(meta, cancel_request(source, location, stored_meta))
     return {
-        state = JOBQ_READY, location = location, priority = priority % RDS_PRIORITIES, job = job,
-        meta = with_admission(meta, admission_of(encoded_meta)), progress = progress,
+        state = JOBQ_READY, location = location,
+        priority = stream_number % RDS_PRIORITIES, -- each priority has two streams
+        job = job,
+        meta = with_admission(merged_meta, admission_of(stored_meta)), progress = progress,
     }
 end
 
@@ -86,7 +85,7 @@ local function read_job(id)
 end
 
 -- Returns an error code if the job's unique key prevents the move. Otherwise returns 0, and the key
--- if the job owns it.
+-- if the job owns it. A key's successor is the job that waits for the owner to release the key.
 local function check_unique_key(id, job)
     local key = unique_key_of(job)
     local is_owner = key and call('HGET', source .. ':unique', key) == id
@@ -128,14 +127,15 @@ local function move_data(id, record, owned_key)
     add_route(target, id)
 end
 
--- Returns the job with the group that it was pushed with. The source's limits may have given it the
--- default group, or appended a suffix that starts with JOBQ_LANE_SEPARATOR.
+-- Returns the job with the group, such as a customer, that it was pushed with. To apply its limits,
+-- the source may have given the job the default group, or appended JOBQ_LANE_SEPARATOR and a suffix
+-- to its group. Neither means anything in the target, which has its own limits.
 local function with_pushed_group(job, id)
     local group = (group_of(job) or ''):match('^[^' .. string.char(JOBQ_LANE_SEPARATOR) .. ']*')
     if group ~= '' and group ~= DEFAULT_GROUP then
         return with_group(job, id, group)
     end
-    return with_job_flag(with_group(job, id, ''), RDS_GROUP, false)
+    return with_job_flag(with_group(job, id, ''), RDS_GROUP, false) -- no group
 end
 
 -- Moves a dead job, keeping its time of death (record.time) and its retention. A job that is not in
@@ -147,11 +147,14 @@ local function move_dead(id, record)
     delete_finished_record(source, id)
 end
 
--- Moves a ready, delayed or blocked job. It stops counting against the source's limits.
-local function move_waiting(id, record, latest_at)
+-- Moves a ready, delayed or blocked job. Its "admission" flags say how it counts against the
+-- source's limits, and become 0 in the target.
+local function move_waiting(id, record, latest_due_at)
     local admission, due_at = admission_of(record.meta), available_time_of(record.meta)
+    -- A job that a limit has let through, or has put first in line, loses that status in the move.
+    -- The caller then passes the time of its push, which keeps it ahead of the jobs behind it.
     if record.state == JOBQ_BLOCKED or has_flag(admission, JOBQ_ADMISSION_ADMITTED) then
-        due_at = math.min(due_at, latest_at)
+        due_at = math.min(due_at, latest_due_at)
     end
     local meta = with_admission(with_available_time(record.meta, due_at), 0)
     local job = with_pushed_group(record.job, id)
@@ -160,10 +163,12 @@ local function move_waiting(id, record, latest_at)
     else
         store_ready_or_blocked(target, id, record.priority, meta, job)
     end
+    -- :retrying is the index of the jobs that wait after a failed attempt.
     if call('ZREM', source .. ':retrying', id) == 1 then
         update_retrying(target, {[id] = decode_meta(meta)})
     end
 
+    -- Tell the source's workers that the job's share of the limits is free, and delete the job.
     journal_change(source, record.job, admission, 0)
     if record.location then
         delete_entry(source, record.location)
@@ -177,8 +182,10 @@ local function move_waiting(id, record, latest_at)
 end
 
 -- Moves one job, and returns its result.
-local function move(id, fence, latest_at)
+local function move(id, fence, latest_due_at)
     local record = read_job(id)
+    -- The caller has checked that the job's attachments allow a move. If the job has been
+    -- delivered since then, they may have changed.
     if not record or
         (decode_meta(record.meta).fence > fence and job_has_attachments(source, id)) then
         return JOBQ_ENOTFOUND
@@ -192,7 +199,7 @@ local function move(id, fence, latest_at)
         if moves_dead then
             move_dead(id, record)
         else
-            move_waiting(id, record, latest_at)
+            move_waiting(id, record, latest_due_at)
         end
     end
     return result

@@ -16,7 +16,7 @@ from __future__ import annotations
 import itertools
 import traceback
 import uuid
-from typing import Any
+from typing import Any, NamedTuple
 
 from asgiref.sync import async_to_sync, sync_to_async
 from django.utils.module_loading import import_string
@@ -30,10 +30,11 @@ from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
 from ._results import new_result, update
 
+# `packages` has django.tasks, its backport django_tasks, or both.
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
 _STEP_ERRORS = frozenset(map(class_name, StepError.__subclasses__()))
 
-_running: dict[str, ImmediateJob] = {}  # by the id of the task's result
+_running_jobs: dict[str, ImmediateJob] = {}  # by the id of the task's result
 
 
 def job_of(context: Any) -> ImmediateJob:
@@ -41,7 +42,7 @@ def job_of(context: Any) -> ImmediateJob:
     result = context.task_result
     if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
         raise AttributeError(f'the task backend "{result.backend}" does not provide context.job')
-    return _running.setdefault(result.id, ImmediateJob(result.id, result.backend))
+    return _running_jobs.setdefault(result.id, ImmediateJob(result.id, result.backend))
 
 
 def _finish_task(task_result: Any, **kwargs: Any) -> None:
@@ -50,7 +51,7 @@ def _finish_task(task_result: Any, **kwargs: Any) -> None:
     The signal task_finished gives only the class of the exception. An ExceptionGroup is therefore
     assumed to contain a step's error if any step has failed.
     """
-    job = _running.get(task_result.id)
+    job = _running_jobs.get(task_result.id)
     if job is None:
         return
     error_class = task_result.errors[-1].exception_class_path if task_result.errors else None
@@ -66,7 +67,7 @@ def _finish_task(task_result: Any, **kwargs: Any) -> None:
             tasks.base.TaskError(exception_class_path=class_name(UndoFailed), traceback=text)
         )
     finally:
-        del _running[task_result.id]
+        del _running_jobs[task_result.id]
 
 
 for _package in packages:
@@ -81,25 +82,36 @@ def _done_with(value: Any) -> _Outcome:
     return _Outcome("done", value=decode(encode(value)))
 
 
+class _PendingUndo(NamedTuple):
+    step: Step[Any]
+    outcome: _Outcome  # gives the undo the step's idempotency key and result
+
+
 class ImmediateJob(StepMethods):
     """Has the id and the step methods of a Job.
 
-    StepMethods builds the public methods on _step_*(), _sleep(), _wait_for(), _commit() and
-    _call(), which a real Job implements in C. They describe a step with an _Outcome, whose state is
-    "running" (call its function), "undo" (call its undo), "done", "failed" or "timed_out". A handle
-    is the number of a step that has begun. `undoable` is the Step if it has an undo.
+    StepMethods provides the public methods, such as step(). They call the private methods below,
+    which a real Job implements in C. For example, step("charge", function) does this:
+
+    1. It calls _step_begin(). The returned _Outcome has the state "running", which means that the
+       function must be called, and a handle, the number that identifies the step from then on.
+    2. It calls the function.
+    3. It calls _step_done() or _step_failed(), whose _Outcome says what to return or raise.
+
+    The methods ignore the parameters that only matter to a store, such as options for retries.
     """
 
     attempt = 1
     _worker = None
 
     def __init__(self, id: str, alias: str) -> None:
-        self.id, self._alias, self._run = id, alias, _Run()
+        self.id = id
+        self._alias = alias  # the backend's name in settings.TASKS
+        self._run = _Run()  # the state that StepMethods keeps during an attempt
         # Blocking calls of an async task must use the thread that has Django's transaction.
         self._run.in_thread = lambda call: sync_to_async(call)()
         self._handles = itertools.count()
-        # By handle: each step that may still be undone, and the outcome with which its undo runs.
-        self._undos: dict[int, tuple[Step[Any], _Outcome]] = {}
+        self._undos: dict[int, _PendingUndo] = {}  # by handle, oldest first
         self._has_failed_step = self._is_undoing = False
 
     def __getattr__(self, name: str) -> Any:
@@ -109,17 +121,20 @@ class ImmediateJob(StepMethods):
         )
 
     def _step_begin(self, name: str, options: Any, undoable: Step[Any] | None) -> _Outcome:
-        begun = _Outcome("running", next(self._handles), key=str(uuid.uuid4()))
+        """`undoable` is the step if it has an undo, and otherwise None."""
+        begun = _Outcome("running", handle=next(self._handles), key=str(uuid.uuid4()))
         if undoable:
-            self._undos[begun.handle] = undoable, begun._replace(state="undo")
+            self._undos[begun.handle] = _PendingUndo(undoable, begun._replace(state="undo"))
         return begun
 
     def _save_result_for_undo(self, handle: int, result: Any) -> None:
         if handle in self._undos:
-            step, undo = self._undos[handle]
-            self._undos[handle] = step, undo._replace(has_result=True, result=result)
+            step, outcome = self._undos[handle]
+            with_result = outcome._replace(has_result=True, result=result)
+            self._undos[handle] = _PendingUndo(step, with_result)
 
     def _step_done(self, handle: int, value: Any) -> _Outcome:
+        # The undo gets its own copy of the value, because the task may change the returned one.
         self._save_result_for_undo(handle, _done_with(value).value)
         return _done_with(value)
 
@@ -129,12 +144,21 @@ class ImmediateJob(StepMethods):
     def _step_done_without_result(self, handle: int, reason: bytes) -> _Outcome:
         return _Outcome("done", error_message=reason.decode())
 
-    def _step_failed(self, handle: int, texts: Any, code: Any, *retries: Any) -> _Outcome:
+    def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> _Outcome:
         self._has_failed_step = True
         if handle in self._undos:  # whether or not the task catches the failure
-            self._run_undo(*self._undos.pop(handle))
-        # The outcome's value is the error code. Its class, message, location and trace follow.
-        return _Outcome("failed", handle, True, code, *(text.decode() for text in texts))
+            self._run_undo(self._undos.pop(handle))
+        error_class, message, location, trace = (text.decode() for text in error_texts)
+        return _Outcome(
+            "failed",
+            handle=handle,
+            has_value=True,
+            value=code,
+            error_class=error_class,
+            error_message=message,
+            error_location=location,
+            error_trace=trace,
+        )
 
     def _sleep(self, name: str, seconds: Any) -> _Outcome:
         return _Outcome("done")
@@ -152,12 +176,14 @@ class ImmediateJob(StepMethods):
         """Runs the pending undos, newest first. Raises UndoFailed at the first one that fails."""
         self._is_undoing = True
         while self._undos:
-            _, (step, begun) = self._undos.popitem()
-            self._run_undo(step, begun)
+            _, newest = self._undos.popitem()
+            self._run_undo(newest)
 
-    def _run_undo(self, step: Step[Any], begun: _Outcome) -> None:
+    def _run_undo(self, pending: _PendingUndo) -> None:
+        step = pending.step
         try:
-            with step._running(begun) as undo:
+            # For an outcome in the state "undo", _running() yields the step's undo function.
+            with step._running(pending.outcome) as undo:
                 if is_awaitable(value := undo(step)):
                     async_to_sync(await_result)(value)
         except Exception as error:
@@ -183,7 +209,10 @@ class ImmediateJob(StepMethods):
     def _call(
         self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
     ) -> Any:
-        """Runs child jobs, and returns the outcome of the whole call and that of each child."""
+        """Runs child jobs, and returns the outcome of the whole call and that of each child.
+
+        `messages` has one entry per child. The call fails with the first child that has failed.
+        """
         children = [self._run_child(message) for message in messages]
         states = {child.state for child in children}
         self._has_failed_step |= "failed" in states
@@ -199,13 +228,15 @@ class ImmediateJob(StepMethods):
         try:
             return _done_with(child._run_task(message))
         except Exception as error:
+            # As in a worker, a child's error_class is the reason why the child job is dead.
             reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
-            text = ": ".join(describe_error(error)[:2])
+            class_and_message = describe_error(error)[:2]
+            text = ": ".join(class_and_message)
             return _Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
 
     def _run_task(self, message: Any) -> Any:
         """Runs a task as this job and returns its result. An uncaught StepError runs the undos."""
-        _running[self.id] = self
+        _running_jobs[self.id] = self
         try:
             return self._call_task(message)
         except Exception as error:
@@ -213,7 +244,7 @@ class ImmediateJob(StepMethods):
                 self._run_undos()
             raise
         finally:
-            del _running[self.id]
+            del _running_jobs[self.id]
 
     def _call_task(self: Any, message: Any) -> Any:
         """Calls the task of (name, payload, ...): a @jobqueue.task, or else a Django task."""
@@ -223,6 +254,9 @@ class ImmediateJob(StepMethods):
             value = message.task.run(self, payload)
             value = async_to_sync(await_result)(value) if is_awaitable(value) else value
             return message.task._arguments.encode_result(value)
+        return self._call_django_task(name, payload)
+
+    def _call_django_task(self, name: str, payload: Any) -> Any:
         task = import_string(name).using(backend=self._alias)
         args, kwargs = payload.get("args", []), payload.get("kwargs", {})
         if task.takes_context:

@@ -13,12 +13,7 @@
 -- - A change says that a job's admission flags have changed, or that a member of a flow
 --   (job.journaled) had an event, such as its completion.
 --
--- Deleted entries stay in the indexes while an old snapshot is open, so reads need a way to skip
--- them. Remembering the last `seq` would lose entries, because a smaller one can commit later. Each
--- round therefore stores a transaction id, the floor, and a list of older transactions that are
--- pending: they are still open or have unprocessed entries. With the floor 900 and the pending
--- transaction 850, reads look only at entries whose txid is 850 or at least 900.
---
+-- In this file, a job is identified by its own `seq`, the primary key of the table `job`.
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- ---- writing ------------------------------------------------------------------------------------
@@ -26,9 +21,16 @@
 -- Writes a change entry for each job that needs one, and returns whether there was any. It reads
 -- the old flags from the jobs' rows, so the caller must update those afterwards.
 --
--- The new flags are (old flags & kept_flags) | added_flags. By default they are therefore 0, which
--- frees the job's share of the limits. A job without flags gains none. job_event is a JOB_EVENT_*
--- value, and `results` has the handler's result for each job.
+-- For example, when a job completes, its flags become 0, which frees its share of the limits. If it
+-- is in a flow, the entry also has the event and the result, so that the flow can continue. A job
+-- with neither flags nor a flow needs no entry.
+--
+--   seqs                     the jobs
+--   job_event                what has happened to them, as a JOB_EVENT_* value
+--   dead_reason              why they have failed; a request to cancel (job.cancel) overrides it
+--   results                  the handler's result for each job
+--   kept_flags, added_flags  the new flags are (old flags & kept_flags) | added_flags, but a job
+--                            without flags gains none
 CREATE OR REPLACE FUNCTION @.journal_changes(
     seqs bigint[], job_event int, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL,
     kept_flags int DEFAULT 0, added_flags int DEFAULT 0
@@ -54,7 +56,8 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- Replaces the arrivals that this transaction has written for a queue by one per group.
+-- Replaces the arrivals that this transaction has written for a queue by one per group, so that a
+-- round has fewer entries to read.
 CREATE OR REPLACE FUNCTION @.merge_arrivals(queue_name text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     WITH merged AS (
@@ -67,8 +70,9 @@ BEGIN
     FROM merged m GROUP BY m.group_name;
 END $$;
 
--- Returns the latest available_at of a group's blocked jobs of one rank (priority) if it is in the
--- future, or else NULL. It can be in the future only if the server's clock has been set back.
+-- Detects that the server's clock has been set back. Suppose that a job was blocked at 10:05, and
+-- the clock now says 10:00. A new job of the same group and rank (priority) would overtake it. This
+-- function then returns 10:05, the latest time of such jobs. Normally it returns NULL.
 CREATE OR REPLACE FUNCTION @.future_of_group(
     queue_name text, job_group bytea, job_rank smallint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
@@ -79,9 +83,12 @@ BEGIN
         ORDER BY e.available_at DESC LIMIT 1);
 END $$;
 
--- Blocks jobs that have a group and no row in ready, rescued, delayed, blocked or reserved. A job
--- that has admission flags loses them and goes to the front of its group. The caller has locked or
--- inserted the jobs' rows.
+-- Inserts jobs into the table `blocked`, and writes an arrival for each of their groups. The caller
+-- has locked or inserted the jobs' rows, and has removed them from the table of their old state.
+--
+-- A group's jobs are admitted in the order of (place, available_at, seq), where `place` is normally
+-- the job's rank. A job that was admitted before has already waited for its turn, so it goes to the
+-- front. It also loses its admission flags, since it no longer counts against the limits.
 CREATE OR REPLACE FUNCTION @.block_jobs(seqs bigint[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -118,8 +125,22 @@ END $$;
 
 -- ---- reading ------------------------------------------------------------------------------------
 
--- Returns the queues in whose journal an application's transaction has left a push or signal for a
--- worker to carry out. Only such messages have a job id.
+-- Deleted entries stay in the indexes while an old snapshot is open, so reads need a way to skip
+-- them. Remembering the last `seq` would lose entries, because a smaller one can commit later.
+-- Instead, each entry has the id of the transaction that wrote it (txid), and each round stores:
+--
+--   floor_txid     entries from this transaction id onwards may be unprocessed
+--   pending_txids  older transactions that are still open or have unprocessed entries
+--
+-- With the floor 900 and the pending transaction 850, reads look only at entries whose txid is 850
+-- or at least 900.
+--
+-- is_arrival and `kind = JOURNAL_ARRIVAL` mean the same, but select different indexes. A query with
+-- is_arrival uses the index by txid, and one with `kind` uses an index in the order of processing.
+
+-- Returns the queues that have deferred work. An application's own transaction can leave a push or
+-- signal in the journal, for a worker to carry out after the commit. It is a third kind of entry, a
+-- message, and differs from other messages by having a job id.
 CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
@@ -127,10 +148,12 @@ BEGIN
     WHERE e.kind = {JOURNAL_MESSAGE} AND e.id IS NOT NULL;
 END $$;
 
--- Returns the queue's row of `coordinator`, or initial values. The planner inlines this function.
+-- Returns the state that the queue's last round has stored in the table `coordinator`, or initial
+-- values. The table's definition explains the columns. The planner inlines this function.
 --
--- Transaction ids mean nothing in another cluster. If the row was copied by a restore or by logical
--- replication, its xmin is not that of the transaction that computed it, and the floor is ignored.
+-- After a restore or logical replication into another cluster, the stored floor could hide new
+-- entries, because that cluster has its own transaction ids. Such a copy of the row is recognized
+-- by its xmin, which differs from the txid that the round wrote. Its floor is replaced by 0.
 CREATE OR REPLACE FUNCTION @.get_coordinator(queue_name text) RETURNS SETOF @.coordinator
 LANGUAGE sql STABLE AS $$
     SELECT coalesce(c.version, 0), c.txid, coalesce(c.claim, 0), coalesce(c.claimed_until, 0),
@@ -164,9 +187,11 @@ $$;
 -- groups after after_group, sorted by group. Otherwise they are the oldest entries of other kinds.
 -- The function is STABLE so that its queries share a snapshot.
 --
--- Usually there are few entries, which are found from the floor and then sorted. A long journal is
--- read from an index in the requested order instead. That scan rejects processed entries by their
--- transaction id, without visiting the table. Disabling sorts makes the planner choose that index.
+-- It first counts the unprocessed entries, up to about max_sorted:
+-- - Usually there are fewer. They are all read with scan_journal, and sorted.
+-- - Otherwise sorting would be slow, so they are read from an index that has the requested order.
+--   `enable_sort = off` makes the planner choose that index. The index also has txid, so
+--   `txid >= first_txid` skips older, deleted entries without visiting the table.
 CREATE OR REPLACE FUNCTION @.read_journal(
     state @.coordinator, arrivals boolean, after_group bytea, max_rows bigint
 ) RETURNS SETOF @.journal LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
@@ -224,7 +249,8 @@ END $$;
 -- Tells a worker when a queue needs a round. Each time is NULL if there is none.
 -- - flags: the QUEUE_* flags that the last round stored. HAS_RUNNABLE means that blocked jobs could
 --   be admitted.
--- - due_at: the coordinator's next timer, or at the latest now if the journal has an entry.
+-- - due_at: the earliest of the coordinator's next timer (wake_at), the time at which it must count
+--   some groups' blocked jobs again (recount_at), and now if the journal has an entry.
 -- - claimed_until: when the lock of a round that is in progress expires.
 -- - round_at: when to start a round. That is due_at, or now with HAS_RUNNABLE, but not before
 --   claimed_until.
