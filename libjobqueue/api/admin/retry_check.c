@@ -4,13 +4,16 @@
  * count a job that would not run. It mirrors core/job/retry.c and
  * orchestration/flows/start_check.c.
  *
- * A job is refused if its deadline has passed, if its flow (a chain, batch or graph) was cancelled,
- * if it is a child job whose parent no longer waits for it, or if it would only replay the stored
- * failure of a step (retry_steps.h). Each check_* function returns 0, JOBQ_EINVAL for a refusal, or
- * another error code.
+ * A job is refused in these cases (start reading at jobq__retry_check, at the end):
  *
- * A "call" is the step in which a parent waits for child jobs. Those children are stored as a flow.
- * A flow's "home" is the queue that has its state. A "fresh" retry discards the job's steps.
+ * - Its deadline has passed.
+ * - Its flow (a chain, batch or graph) was cancelled.
+ * - It is a child job whose parent no longer waits for it. The children for which a parent waits
+ *   together are stored as one flow.
+ * - It would only replay a stored failure. A handler can consist of steps, whose outcomes are
+ *   stored and replayed in later runs, unless a "fresh" retry discards them (retry_steps.h).
+ *
+ * Each check_* function returns 0, JOBQ_EINVAL for a refusal, or another error code.
  */
 #include "api/admin/retry_check.h"
 
@@ -52,54 +55,76 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
                            reason == JOBQ__REASON_EXPIRED ? "expires" : "retry_until");
 }
 
-/* Returns 1 if the parent will wait for its child jobs again, because it has just been retried or
- * is retried by the same command. Returns 0 if not, or an error code. */
-static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *parent,
-                            const jobq__flow_summary *call)
+/* Returns 1 if this command also retries the dead parent and keeps its steps, 0 if not, or an error
+ * code. A parent that has lost its steps no longer knows its children. */
+static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info *parent)
 {
     const jobq_record *record = parent->record;
-    /* Deadlines count from the push, until a manual retry restarts them. */
-    const bool was_retried = record->deadline_base_ms != record->enqueued_at_ms;
-    int rc = 0;
+    int rc;
+
+    if (checker->flags & JOBQ_RETRY_FRESH || !checker->is_selected(checker->context, parent))
+        return 0;
+    if (checker->depth >= MAX_ANCESTORS)
+        return 1;
+
+    checker->depth++;
+    rc = jobq__retry_check(checker, parent);
+    checker->depth--;
+
+    /* The store will refuse the parent's retry if another job has taken its unique key. The caller
+     * gets the parent's id, so that it can then skip the child too. */
+    if (record->unique.p)
+        jobq__format(checker->keyed_ancestor, JOBQ_ID_SIZE, "%s", (const char *)record->id.p);
+    if (rc == JOBQ_EINVAL)
+        return 0;
+    return rc < 0 ? rc : 1;
+}
+
+/* Deadlines count from the push, until a manual retry restarts them. */
+static bool was_retried_manually(const jobq_record *job)
+{
+    return job->deadline_base_ms != job->enqueued_at_ms;
+}
+
+/* Returns 1 if the parent will wait for these children again, 0 if not, or an error code. For
+ * example, a child has died and its parent with it, and the user now retries both. */
+static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent,
+                           const jobq__flow_summary *children)
+{
+    const jobq_record *record = parent->record;
 
     if (record->state == JOBQ_DONE || record->cancel)
         return 0;
-    if (record->state != JOBQ_DEAD) {
-        if (!was_retried)
-            return 0;
-    } else if (checker->flags & JOBQ_RETRY_FRESH ||
-               !checker->is_selected(checker->context, parent)) {
-        return 0; /* the parent forgets these children, or stays dead */
-    } else if (checker->depth < MAX_ANCESTORS) {
-        /* This command also retries the parent, provided that it passes the same checks. */
-        checker->depth++;
-        rc = jobq__retry_check(checker, parent);
-        checker->depth--;
-        if (record->unique.p) /* the store may yet refuse the parent, if its key is in use */
-            jobq__format(checker->keyed_ancestor, JOBQ_ID_SIZE, "%s", (const char *)record->id.p);
+    if (record->state == JOBQ_DEAD) {
+        const int resumes = will_resume_dead_parent(checker, parent);
+
+        if (resumes <= 0)
+            return resumes;
+    } else if (!was_retried_manually(record)) {
+        return 0;
     }
-    if (rc < 0)
-        return rc == JOBQ_EINVAL ? 0 : rc;
-    return jobq__steps_will_continue_call(checker->queue->store, record, call->id,
-                                          call->generation);
+    /* The parent runs again. Its stored steps show whether it is already past this wait. */
+    return jobq__steps_will_continue_call(checker->queue->store, record, children->id,
+                                          children->generation);
 }
 
-/* A child job runs only if its parent waits for it, or is about to do so again. */
+/* A child job runs only if its parent waits for it, or is about to do so again. `home` is the queue
+ * in which the children's flow is stored. */
 static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jobq_slice home,
-                        const jobq__flow_summary *call)
+                        const jobq__flow_summary *children)
 {
     jobq_info *parent = NULL;
     int waits = 0; /* 1, 0 or an error code */
 
     /* The parent cannot be waiting if it has received the children's outcomes, or they were
      * cancelled. */
-    if (!call->is_reported && !jobq__flow_is_stopped(call))
-        waits = jobq__parent_is_waiting(checker->queue->store, home, call);
+    if (!children->is_reported && !jobq__flow_is_stopped(children))
+        waits = jobq__parent_is_waiting(checker->queue->store, home, children);
     if (waits == 0) {
         const int rc =
-            jobq__info_find(checker->queue, home, call->parent.p, call->parent.n, &parent);
+            jobq__info_find(checker->queue, home, children->parent.p, children->parent.n, &parent);
 
-        waits = rc < 0 ? rc : will_reopen_call(checker, parent, call);
+        waits = rc < 0 ? rc : will_wait_again(checker, parent, children);
         jobq_info_free(parent);
     }
 
@@ -110,8 +135,8 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
     return jobq__error_set(JOBQ_EINVAL,
                            "cannot retry job \"%s\": its parent \"%.*s\" no longer waits for it; "
                            "retry the parent if that is dead, or else delete this job",
-                           (const char *)job->id.p, (int)call->parent.n,
-                           (const char *)call->parent.p);
+                           (const char *)job->id.p, (int)children->parent.n,
+                           (const char *)children->parent.p);
 }
 
 /* Refuses a member of a cancelled or abandoned flow, and a child job that its parent does not wait
@@ -140,8 +165,8 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                              jobq_flow_state_name((jobq_flow_state)summary.state));
     jobq__txn_free(&txn);
 
-    /* Cache the success for the flow's other members, unless it depends on an ancestor's unique
-     * key. */
+    /* Remember the flow, so that its other members skip this check. If the check has set
+     * keyed_ancestor, each member needs that output, and must be checked again. */
     if (rc == 0 && !*checker->keyed_ancestor)
         jobq__format(checker->runnable_flow, sizeof(checker->runnable_flow), "%.*s",
                      (int)flow->id.n, (const char *)flow->id.p);
@@ -167,22 +192,32 @@ static int check_start(jobq__retry_checker *checker, const jobq_info *job)
     return rc;
 }
 
+/* Whether the job is in the middle of running its "undos", the functions that compensate its
+ * completed steps as in a saga. Neither a deadline nor a cancelled flow stops such a job. */
+static bool is_undoing(const jobq__undos *undos)
+{
+    return undos->is_requested && undos->pending > 0;
+}
+
+/* Also sets the outputs checker->keyed_ancestor and checker->keeps_undos (retry_check.h). */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 {
     jobq__store *store = checker->queue->store;
     const bool is_fresh = checker->flags & JOBQ_RETRY_FRESH;
+    const bool is_forced = checker->flags & JOBQ_RETRY_FORCE;
     jobq_batch batch = {0};
-    jobq__undos undos;
+    jobq__undos undos; /* includes the job's stored steps */
     int rc = jobq__undos_read(store, job->record, &batch, &undos);
 
     checker->keyed_ancestor[0] = '\0';
-    /* A job that is compensating ("undoing") its steps continues despite deadlines and flows. */
-    if (rc == 0 && !(undos.is_requested && undos.pending > 0)) {
+    if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
-        if (rc == 0 && !is_fresh && !(checker->flags & JOBQ_RETRY_FORCE))
+        if (rc == 0 && !is_fresh && !is_forced) /* would it only replay a stored failure? */
             rc = jobq__steps_check_retry(job->record, &undos);
     }
-    /* A fresh retry of a job with undos is not always possible. A dry run finds that out. */
+
+    /* A fresh retry discards the steps, but must keep the records of their undos. The state of the
+     * undos can also forbid discarding the steps, which a dry run reveals. */
     checker->keeps_undos = is_fresh && undos.has_records;
     if (rc == 0 && checker->keeps_undos)
         rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);

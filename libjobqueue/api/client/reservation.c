@@ -55,9 +55,9 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
     return jobq__store_exchange(res->queue->store, &exchange);
 }
 
-/* Adds the finished attempt to the stored metrics and to the handle's in-memory counters. */
-static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
-                          const jobq__disposition *disposition)
+/* Adds the finished attempt to the metrics that are kept in the store. */
+static void record_metrics(jobq__reservation *res, jobq_outcome outcome,
+                           const jobq__disposition *disposition)
 {
     const int64_t now_ms = jobq__job_store_now(&res->job);
     const jobq_job *job = &res->job;
@@ -90,23 +90,34 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
         jobq__queue_flush_metrics(queue);
     else
         jobq__queue_flush_due_metrics(queue);
+}
 
-    /* Count how the attempt has ended. An outcome without a counter of its own has -1 here. */
-    if (jobq__outcome_counter[outcome] >= 0)
-        queue->counters[jobq__outcome_counter[outcome]]++;
+/* Updates the handle's in-memory counters: one for how the attempt has ended, and one for what
+ * becomes of the job. */
+static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
+                               const jobq__disposition *disposition)
+{
+    const int own_counter = jobq__outcome_counter[outcome];      /* -1 if the outcome has none */
+    const bool is_suspended = outcome == JOBQ_OUTCOME_SUSPENDED; /* as by the job's sleep() */
+    /* A framework can name another cause, for example if it fails a job without running it. */
+    const bool has_other_cause = disposition->cause != JOBQ__CAUSE_OUTCOME;
+
+    if (own_counter >= 0)
+        queue->counters[own_counter]++;
     else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
-    else if (outcome != JOBQ_OUTCOME_SUSPENDED && disposition->cause == JOBQ__CAUSE_OUTCOME)
+    else if (!is_suspended && !has_other_cause)
         queue->counters[JOBQ__COUNT_REQUEUED]++;
 
-    /* Count what becomes of the job. Only a failed attempt counts as retried. */
+    /* A released or suspended job also runs again, but only a failed one counts as retried. */
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
-             !jobq__outcome_is_release(outcome) && outcome != JOBQ_OUTCOME_SUSPENDED)
+             !jobq__outcome_is_release(outcome) && !is_suspended)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
+/* Stage 2: applies the retry policy. `delay_ms` is the delay that the caller asks for, or -1. */
 void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int64_t delay_ms,
                               jobq__disposition *out)
 {
@@ -122,6 +133,8 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
                        jobq__rng_unit(), out);
 }
 
+/* Stage 2: if the job would end with undos that have not run, this may change its outcome and
+ * disposition, for example to a retry that runs them. Returns 0 or a store error. */
 int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
                                    jobq_outcome *outcome, jobq__disposition *disposition)
 {
@@ -149,6 +162,7 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
     return jobq__count_if_failed(res->queue, rc);
 }
 
+/* Stage 3: builds the settlement, with the error, log and result of the attempt. */
 void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
                                   const jobq__disposition *disposition, jobq_settlement *out)
 {
@@ -194,36 +208,56 @@ int jobq__reservation_error(const jobq_job *job, int result)
     return 0;
 }
 
-/* Returns 0 if the settlement was stored, and otherwise an error that names the job. `rc` is the
- * result of the store call, and `result` that of the settlement in it.
+/* Returns 0 if the settlement was stored, and otherwise an error that names the job. Either the
+ * store call as a whole can fail (`call_rc`), or the store can refuse this job (`settlement_rc`).
  *
  * A lost reply is remembered in res->reply_lost. If the caller then settles again, JOBQ_ELEASE may
  * only mean that the first call succeeded, so it is reported as JOBQ_EUNKNOWN. */
-static int handle_settle_reply(jobq__reservation *res, int rc, int result)
+static int handle_settle_reply(jobq__reservation *res, int call_rc, int settlement_rc)
 {
     const jobq_job *job = &res->job;
     struct jobq_error error;
 
-    if (rc == 0 && result == JOBQ_ELEASE && res->reply_lost) {
+    if (call_rc == 0 && settlement_rc == JOBQ_ELEASE && res->reply_lost) {
         res->lost = true;
         return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
                                        "the result of job \"%s\" may or may not have been stored: "
                                        "its lease has ended",
                                        job->id);
     }
-    if (rc == 0)
-        return jobq__reservation_error(job, result);
-    res->reply_lost = res->reply_lost || jobq__queue_error_is_ambiguous(rc);
+    if (call_rc == 0)
+        return jobq__reservation_error(job, settlement_rc);
+    res->reply_lost = res->reply_lost || jobq__queue_error_is_ambiguous(call_rc);
     jobq__error_save(&error);
     memcpy(error.subject, job->id, strlen(job->id) + 1);
     return jobq__error_restore(&error);
 }
 
-/* Whether the settlement was refused because the caller has already completed the job in its own
- * database transaction. The store reports that as a lost lease, but it is a success. */
-static bool is_done_elsewhere(const jobq__reservation *res, int rc, int result)
+/* Sends the settlement that ends the attempt. Returns 0 or an error code.
+ *
+ * The caller may already have completed the job in its own database transaction. The store then
+ * reports a lost lease, which counts as a success here and sets *was_already_done. */
+static int store_settlement(jobq__reservation *res, jobq_settlement *settlement,
+                            bool *was_already_done)
 {
-    return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
+    int rc = jobq__reservation_send(res, res->worker_id, settlement);
+
+    if (rc == 0 && settlement->result == JOBQ_EINVAL && settlement->stored_result.p) {
+        /* The store has rejected the job's return value, for example because of its size. Settling
+         * again with an error text in its place keeps the completed job from running twice. */
+        settlement->stored_result =
+            jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
+        settlement->result = 0;
+        rc = jobq__reservation_send(res, res->worker_id, settlement);
+    }
+
+    *was_already_done = res->done_elsewhere && rc == 0 && settlement->result == JOBQ_ELEASE;
+    if (!*was_already_done)
+        rc = handle_settle_reply(res, rc, settlement->result);
+    jobq__count_if_failed(res->queue, rc);
+    if (rc == JOBQ_ELEASE)
+        res->lost = true;
+    return rc;
 }
 
 /* Hands the worker record back to the queue handle, so that the next reservation need not register
@@ -248,19 +282,22 @@ static void stop_heartbeat(jobq__reservation *res)
     res->heartbeat = NULL;
 }
 
-/* Does what a worker would do after a settlement, because the application may run no worker. It
- * requests the undos of a job that was cancelled just as it died, lets the jobs proceed that waited
- * for this one, and deletes old `failed` callbacks that nobody has run. */
+/* Does what a worker would do after a settlement, because the application may run no worker. */
 static void finish_settlement(jobq__reservation *res, const jobq__disposition *disposition,
                               const jobq_settlement *settlement)
 {
     const jobq_job *job = &res->job;
 
+    /* The job has died without running its undos. If it was cancelled meanwhile, they must run. */
     if (disposition->leaves_undos &&
         jobq__undo_if_cancelled(res->queue->store, jobq__slice_text(job->id)) < 0)
         jobq__error_clear(); /* the job is settled, and shows that its undos are pending */
+
+    /* Other jobs may have waited for this one, in a chain or under a concurrency limit. */
     if (res->is_coordinated)
         jobq__coordinate_after_settlement(res->queue, job->queue);
+
+    /* A dead job's `failed` callback is queued as a job. Delete old ones that nobody has run. */
     if (settlement->failure_hook)
         jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
 }
@@ -272,6 +309,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     jobq__reservation *res = reservation_of(job);
     jobq__disposition disposition;
     jobq_settlement settlement;
+    jobq_outcome reported;
+    bool was_already_done;
     int rc;
 
     /* If the settlement fails and the caller gives up, the lease must expire. */
@@ -282,29 +321,18 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         return rc;
 
     jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
-    rc = jobq__reservation_send(res, res->worker_id, &settlement);
-    if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
-        /* The store has rejected the result, for example because of its packet size limit. Settling
-         * again without it keeps the completed job from running twice. */
-        settlement.stored_result =
-            jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
-        settlement.result = 0;
-        rc = jobq__reservation_send(res, res->worker_id, &settlement);
-    }
-    if (!is_done_elsewhere(res, rc, settlement.result))
-        rc = handle_settle_reply(res, rc, settlement.result);
-    jobq__count_if_failed(res->queue, rc);
-    if (rc == JOBQ_ELEASE)
-        res->lost = true;
+    rc = store_settlement(res, &settlement, &was_already_done);
     if (rc != 0)
         return rc;
 
-    if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
+    if (was_already_done) { /* count it as done, whatever the caller has reported now */
         outcome = JOBQ_OUTCOME_DONE;
         disposition.op = JOBQ_OP_DONE;
         disposition.cause = JOBQ__CAUSE_OUTCOME;
     }
-    count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
+    reported = jobq__outcome_to_report(outcome, &disposition);
+    record_metrics(res, reported, &disposition);
+    increment_counters(res->queue, reported, &disposition);
     keep_worker_record_as_spare(res);
     finish_settlement(res, &disposition, &settlement);
     return 0;
@@ -456,6 +484,8 @@ static const jobq__job_ops reservation_ops = {
     .release_store = release_store,
 };
 
+/* Records a crash, because the process is about to die of the error `text`. The retry is delayed by
+ * one lease, as after an unreported crash. A forked process leaves its parent's job alone. */
 void jobq_job_fatal(jobq_job *job, const char *text, size_t n)
 {
     if (!job || job->ops != &reservation_ops ||

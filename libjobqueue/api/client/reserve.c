@@ -57,18 +57,21 @@ typedef struct {
     size_t active_count;
     int64_t lease_ms;
     bool maintained; /* maintenance has run in this call */
-    int refetches;   /* counts up to MAX_REFETCHES */
 
-    /* What the latest fetch has found: */
+    /* The store's status, as the latest fetch has reported it: */
     int64_t now_ms;          /* the store's clock */
     int64_t next_due_ms;     /* when maintenance next has work, or 0 */
     int64_t control_version; /* a number in the store that changes with every pause or resume */
-    bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
-    bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
-    uint8_t flow_check; /* whether the fetched job's chain or batch lets it start */
-    bool maintenance_overdue;            /* maintenance is late, and has not run in this call */
-    jobq__disposition block_disposition; /* what to store if must_block is set */
 } reserve_context;
+
+/* The reasons that one fetch has found for not delivering its job. */
+typedef struct {
+    bool maintenance_overdue; /* maintenance is late, and has not run in this call */
+    bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
+    uint8_t flow_check; /* JOBQ__FLOW_CHECK_*: whether the job's flow lets it start */
+    bool must_block;    /* the job has to wait for the coordinator to admit it */
+    jobq__disposition block_disposition; /* what to store if must_block is set */
+} fetch_findings;
 
 /* Ensures that the handle has an idle worker record with at least half of its lease left. */
 static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
@@ -140,19 +143,19 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-/* The jobs of a worker whose lease has expired may be rescued (requeued) only after a grace period,
- * in which a healthy worker can renew its lease after an outage (core/rescue.h). This function
- * waits for that period to end, because a short-lived caller may never call again. It returns early
- * after a signal, or if the lease of a job that this process holds could expire during the wait.
- * *allowed says whether jobs may be rescued now. */
+/* Sets *allowed to whether the jobs of workers with an expired lease may be rescued (requeued).
+ *
+ * A lease also expires while the store is down. So this process must first see the store working
+ * for a grace period, in which a healthy worker renews its lease (core/rescue.h). This function
+ * sleeps through that period. Otherwise a short-lived caller, such as `queue:work --once`, would
+ * exit each time before the period ends, and the jobs would never be rescued. */
 static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
     jobq_queue *queue = ctx->queue;
     jobq__rescue_decision decision;
+    int64_t max_gap_ms = MAX_CONTACT_GAP_MS; /* a longer gap restarts the grace period */
 
-    /* A long gap since the previous call restarts the grace period. Gaps within this loop do not,
-     * because it would notice an outage. */
-    for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
+    for (;;) {
         int rc = jobq__store_now(queue->store, store_now_ms);
 
         if (rc == 0) {
@@ -163,13 +166,19 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
         if (rc != 0)
             return jobq__count_if_failed(queue, rc);
         *allowed = decision.allowed;
-        if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
+        if (decision.wait_ms == 0)
             return 0;
+        if (decision.wait_ms > decision.own_lease_left_ms / 2)
+            return 0; /* waiting would risk the lease of a job that this process holds */
+
         /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
          * its lease, so its jobs must not be rescued. */
         rc = ensure_idle_lease(queue, ctx->lease_ms);
-        if (rc < 0 || jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
+        if (rc < 0)
             return rc;
+        if (jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
+            return 0;           /* interrupted by a signal */
+        max_gap_ms = INT64_MAX; /* from now on, this loop would notice an outage */
     }
 }
 
@@ -199,46 +208,50 @@ static int run_maintenance(reserve_context *ctx)
     return 0;
 }
 
-/* ---- reserving ------------------------------------------------------------------------------- */
+/* ---- fetching -------------------------------------------------------------------------------- */
 
-/* Checks the fetched job against limits and pauses, and runs the coordinator if the fetch has
- * reported work for it. Sets ctx->must_block and ctx->fetch_again. Returns 0 or an error code. */
-static int run_coordinator(reserve_context *ctx, const jobq_exchange *fetch)
+/* Whether a limit or a pause makes the fetched job wait for the coordinator. */
+static bool must_block(const jobq_exchange *fetch, const jobq_record *record)
+{
+    bool result = false;
+
+    for (size_t i = 0; i < fetch->queue_count; i++)
+        if (jobq__slice_equal(record->queue, fetch->queues[i]))
+            result = jobq__job_must_block(record, fetch->status[i].flags);
+    return result;
+}
+
+/* Checks the fetched job, if any, against limits and pauses, and runs the coordinator if the fetch
+ * has reported work for it. Returns 0 or an error code. */
+static int apply_limits_and_coordinate(jobq_queue *queue, const jobq_exchange *fetch,
+                                       fetch_findings *findings)
 {
     const jobq_record *record = fetch->out->first;
-    int rc = jobq__match_rules(ctx->queue->store, fetch);
+    int rc = jobq__match_rules(queue->store, fetch); /* marks the record, for must_block */
 
-    rc = rc < 0 ? rc : jobq__coordinate_after_fetch(ctx->queue, fetch);
-    ctx->fetch_again = rc > 0;
-    for (size_t i = 0; record && i < fetch->queue_count; i++)
-        if (jobq__slice_equal(record->queue, fetch->queues[i]))
-            ctx->must_block = jobq__job_must_block(record, fetch->status[i].flags);
+    rc = rc < 0 ? rc : jobq__coordinate_after_fetch(queue, fetch);
+    findings->fetch_again = rc > 0;
+    findings->must_block = record && must_block(fetch, record);
     if (rc < 0 && record)
-        mark_lease_in_doubt(ctx->queue);
+        mark_lease_in_doubt(queue);
     return rc < 0 ? rc : 0;
 }
 
 /* Copies the fetched job into the reservation. Returns 0 or an error code. */
-static int fill_reservation(reserve_context *ctx, jobq_record *record)
+static int fill_reservation(jobq__reservation *res, jobq_record *record, int64_t now_ms)
 {
-    jobq_queue *queue = ctx->queue;
-    jobq__reservation *res = ctx->res;
+    const jobq_queue *queue = res->queue;
     jobq__policy *policy = &res->job.policy;
     int rc;
 
-    ctx->flow_check = record->flow_check;
     res->admission = record->admission;
+    /* The coordinator must learn of the job's end if it counts against a limit or is in a flow. */
     res->is_coordinated = record->group.p || record->journaled;
     res->cancel = record->cancel;
-    res->waited_ms = jobq__metrics_wait_ms(record, ctx->now_ms);
-    if (record->fence == 1) /* the fence counts deliveries, so this is the first */
-        jobq__metrics_count_push(&queue->metrics, record->queue, record->enqueued_at_ms,
-                                 ctx->now_ms);
+    res->waited_ms = jobq__metrics_wait_ms(record, now_ms);
 
-    jobq__steps_correct_counters(queue->store, record, &record->counters);
-    ctx->block_disposition = jobq__block_disposition(record);
-    rc = jobq__job_fill(&res->job, record, NULL, NULL, ctx->now_ms);
-    res->group = jobq__lane_group(record->group);
+    rc = jobq__job_fill(&res->job, record, NULL, NULL, now_ms);
+    res->group = jobq__lane_group(record->group); /* without the coordinator's internal suffix */
     if (res->group.p)
         res->group = jobq__arena_slice(&res->job.arena, res->group.p, res->group.n);
 
@@ -250,8 +263,33 @@ static int fill_reservation(reserve_context *ctx, jobq_record *record)
     return rc;
 }
 
+/* Reads what else the store knows about the fetched job, and fills the reservation. Returns 0 or an
+ * error code. */
+static int receive_job(reserve_context *ctx, fetch_findings *findings)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq_record *record;
+
+    /* Find out whether the job's flow, if any, was cancelled. If the flow cannot be read, the job
+     * is postponed, and the call does not fail. */
+    if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
+        jobq__error_clear();
+    record = queue->batch.first;
+    findings->flow_check = record->flow_check;
+
+    /* The metrics count a push at the job's first delivery. `fence` numbers the deliveries. */
+    if (record->fence == 1)
+        jobq__metrics_count_push(&queue->metrics, record->queue, record->enqueued_at_ms,
+                                 ctx->now_ms);
+
+    /* A job that completes a step gets its tries back, but a crash may have lost that reset. */
+    jobq__steps_correct_counters(queue->store, record, &record->counters);
+    findings->block_disposition = jobq__block_disposition(record);
+    return fill_reservation(ctx->res, record, ctx->now_ms);
+}
+
 /* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
-static int fetch_job(reserve_context *ctx)
+static int fetch_job(reserve_context *ctx, fetch_findings *findings)
 {
     jobq_queue *queue = ctx->queue;
     jobq_exchange exchange = {.worker = jobq__slice_text(queue->idle_lease.id),
@@ -280,25 +318,23 @@ static int fetch_job(reserve_context *ctx)
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
     ctx->control_version = exchange.control_version;
-    ctx->maintenance_overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
+    findings->maintenance_overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
             mark_lease_in_doubt(queue);
         return rc;
     }
 
-    rc = run_coordinator(ctx, &exchange);
+    rc = apply_limits_and_coordinate(queue, &exchange, findings);
     if (rc < 0 || !queue->batch.first)
         return rc;
-    /* Find out whether the job's flow, if any, was cancelled. If the flow cannot be read, the job
-     * is postponed, and the call does not fail. */
-    if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
-        jobq__error_clear();
-    rc = fill_reservation(ctx, queue->batch.first);
+    rc = receive_job(ctx, findings);
     if (rc < 0)
         mark_lease_in_doubt(queue);
     return rc < 0 ? rc : 1;
 }
+
+/* ---- starting or rejecting the fetched job --------------------------------------------------- */
 
 /* Transfers the idle worker record to the reservation and marks the job as running. Returns 1 or an
  * error code. */
@@ -387,9 +423,11 @@ static int start_job(reserve_context *ctx)
     return rc > 0 ? mark_running(ctx) : rc;
 }
 
-/* Settles a job that the caller will not see. If it would die without having compensated its
- * earlier work (its "undos"), the disposition may be changed first. Returns 0, even if the lease
- * was lost, or an error code. */
+/* Settles a job that the caller will not see. Returns 0, even if the lease was lost, or an error
+ * code.
+ *
+ * A job that has "undos" (functions that compensate its earlier work, as in a saga) may be retried
+ * instead of dying, so that they can run. */
 static int settle_undelivered(reserve_context *ctx, const jobq__disposition *decided,
                               jobq_outcome outcome)
 {
@@ -407,10 +445,13 @@ static int settle_undelivered(reserve_context *ctx, const jobq__disposition *dec
     rc = send_settlement(ctx, &settlement);
     if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
         ctx->queue->counters[JOBQ__COUNT_DEAD]++;
+        /* Without a worker, the `failed` callbacks of dead jobs would pile up in the store. */
         jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
     }
     return rc;
 }
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
 
 static bool is_paused(const jobq_queue *queue, jobq_slice name)
 {
@@ -453,6 +494,8 @@ static int is_paused_now(reserve_context *ctx)
     return rc < 0 ? rc : is_paused(ctx->queue, ctx->res->job.queue);
 }
 
+/* ---- the loop -------------------------------------------------------------------------------- */
+
 static int requeue_job(reserve_context *ctx)
 {
     const jobq__disposition requeue = {.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters};
@@ -463,13 +506,12 @@ static int requeue_job(reserve_context *ctx)
 /* Makes the fetched job wait until its limits admit it. If it was never admitted, the ready jobs
  * behind it probably must wait too, so they are blocked in batches instead of one per fetch.
  * Returns 0 or an error code. */
-static int block_job(reserve_context *ctx)
+static int block_job(reserve_context *ctx, const jobq__disposition *disposition)
 {
     jobq_queue *queue = ctx->queue;
-    int rc = settle_undelivered(ctx, &ctx->block_disposition, JOBQ_OUTCOME_UNSTARTED);
+    int rc = settle_undelivered(ctx, disposition, JOBQ_OUTCOME_UNSTARTED);
     bool has_more = rc == 0 && !ctx->res->admission;
 
-    ctx->refetches = 0;
     while (has_more) {
         rc = ensure_idle_lease(queue, ctx->lease_ms);
         if (rc == 0)
@@ -482,21 +524,26 @@ static int block_job(reserve_context *ctx)
     return rc;
 }
 
-/* Starts the fetched job and returns 1, or settles it and returns 0. May return an error code. */
-static int deliver_or_settle(reserve_context *ctx)
+/* Starts the fetched job and returns 1, or settles it and returns 0. May return an error code. Sets
+ * *was_blocked if the job is left to wait for a limit. */
+static int deliver_or_settle(reserve_context *ctx, const fetch_findings *findings,
+                             bool *was_blocked)
 {
     jobq__start_rejection rejection;
     const int paused = is_paused_now(ctx);
 
     if (paused < 0)
         return paused;
-    if (paused || ctx->fetch_again)
+    if (paused || findings->fetch_again)
         return requeue_job(ctx);
-    if (!jobq__member_may_start(ctx->flow_check, &ctx->res->job.policy, &ctx->res->job.counters,
-                                &rejection) ||
+    if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
+                                &ctx->res->job.counters, &rejection) ||
         !run_start_checks(ctx->res, &rejection))
         return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
-    return ctx->must_block ? block_job(ctx) : start_job(ctx);
+    if (!findings->must_block)
+        return start_job(ctx);
+    *was_blocked = true;
+    return block_job(ctx, &findings->block_disposition);
 }
 
 /* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
@@ -507,47 +554,72 @@ static bool may_have_resumed(const reserve_context *ctx)
 }
 
 /* Like fetch_job, but first leaves out the paused queues. */
-static int fetch_unpaused_job(reserve_context *ctx)
+static int fetch_unpaused_job(reserve_context *ctx, fetch_findings *findings)
 {
     const int has_queues = choose_queues(ctx);
     int rc;
 
-    ctx->fetch_again = false;
     if (has_queues <= 0)
         return has_queues;
     rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
-    return rc < 0 ? rc : fetch_job(ctx);
+    return rc < 0 ? rc : fetch_job(ctx, findings);
 }
 
 /* Fetches jobs until one may start. Returns 1, 0 if there is none, or an error code. */
 static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool retried_after_resume = false;
+    int refetches = 0;
 
-    ctx->refetches = 0;
     ctx->control_version = ctx->queue->pauses.control_version;
     for (;;) {
-        const int fetched = fetch_unpaused_job(ctx);
+        fetch_findings findings = {0};
+        const int fetched = fetch_unpaused_job(ctx, &findings);
+        bool was_blocked = false;
         int delivered;
 
         if (fetched == 0 && !retried_after_resume && may_have_resumed(ctx)) {
             retried_after_resume = true;
             continue;
         }
-        if (ctx->fetch_again && ++ctx->refetches > MAX_REFETCHES)
-            ctx->fetch_again = false;
-        if (fetched == 0 && ctx->fetch_again)
+        if (findings.fetch_again && ++refetches > MAX_REFETCHES)
+            findings.fetch_again = false;
+        if (fetched == 0 && findings.fetch_again)
             continue;
         if (fetched <= 0)
             return fetched;
-        /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
+
+        /* Delayed jobs are overdue and may have priority over this job, so requeue it. The caller
          * then runs maintenance, which makes them ready, and fetches again. */
-        if (ctx->maintenance_overdue)
+        if (findings.maintenance_overdue)
             return requeue_job(ctx);
-        delivered = deliver_or_settle(ctx);
+        delivered = deliver_or_settle(ctx, &findings, &was_blocked);
         if (delivered != 0)
             return delivered;
+        if (was_blocked) /* the coordinator has new input, so it may ask for more fetches */
+            refetches = 0;
     }
+}
+
+static int maintain_and_fetch(reserve_context *ctx)
+{
+    const int rc = run_maintenance(ctx);
+
+    ctx->maintained = true;
+    return rc < 0 ? rc : fetch_deliverable_job(ctx);
+}
+
+/* Like fetch_deliverable_job, but runs maintenance once if its timer or the store calls for it. */
+static int fetch_with_maintenance(reserve_context *ctx)
+{
+    int fetched;
+
+    if (jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms)
+        return maintain_and_fetch(ctx);
+    fetched = fetch_deliverable_job(ctx);
+    if (fetched == 0 && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms)
+        return maintain_and_fetch(ctx); /* a job has become due, or a lease has expired */
+    return fetched;
 }
 
 /* Returns 1 if ctx->res has a job for the caller, 0 if none is ready, or an error code. */
@@ -559,16 +631,9 @@ static int reserve_job(reserve_context *ctx)
     if (rc == 0 && jobq__store_is_open(ctx->queue->store))
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
                                       ctx->count, /* one_step */ false);
-    ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
-    if (rc == 0 && ctx->maintained)
-        rc = run_maintenance(ctx);
-    rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
-    if (rc == 0 && !ctx->maintained && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms) {
-        ctx->maintained = true;
-        rc = run_maintenance(ctx); /* a job has become due, or a lease has expired */
-        rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
-    }
-    if (rc < 0)
+    if (rc == 0)
+        rc = fetch_with_maintenance(ctx);
+    if (rc < 0) /* the store may be down, in which case healthy workers lose their leases too */
         jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
     return rc;
 }
@@ -591,7 +656,7 @@ static int init_queue_list(reserve_context *ctx, const char *const *names, size_
 
     if (!slices)
         return jobq__error_nomem();
-    slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue));
+    slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue)); /* in case count is 0 */
     for (size_t i = 0; i < count && rc == 0; i++) {
         slices[i] = jobq__slice_text(names[i]);
         rc = jobq__check_queue(slices[i].p, slices[i].n);

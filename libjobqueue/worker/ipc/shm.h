@@ -6,9 +6,14 @@
  * - The control block holds the state of the whole worker.
  * - A slot holds one child's state, a ring buffer of jobs for it, and one of results from it. A
  *   body or result that is too large for its ring goes into the slot's "overflow buffer".
- * - A delivery is one reservation of a job. Slots refer to it by a serial number.
- * - A fence is a job's fencing token, which increases with each delivery.
- * - A step is a named part of a handler whose result is saved, so that a retry can skip it.
+ * - The delivery table has an entry for each "delivery", which is one reservation of a job. Slots
+ *   refer to a delivery by its serial number.
+ *
+ * A job passes through these structures as follows:
+ *
+ * 1. The dispatcher reserves it, fills a jobq__delivery, and sends a jobq__job_message to a slot.
+ * 2. The child publishes a jobq__run, from which the master learns the timeout, and runs the job.
+ * 3. The child sends a jobq__result_message, and the dispatcher writes the outcome to the store.
  *
  * There are no locks, so any process may be killed at any time. A field's comment that begins with
  * a process ("child: ...") names the writer. Fields have one writer unless stated otherwise.
@@ -24,6 +29,8 @@
 #include "util/usage.h"
 #include "worker/ipc/control_block.h"
 
+/* ---- messages in the ring buffers ------------------------------------------------------------ */
+
 /* A ring message is a fixed header followed by strings, in the order of their length fields. */
 enum { JOBQ__MSG_JOB = 1, JOBQ__MSG_EVENT = 2 };
 
@@ -34,16 +41,17 @@ typedef struct {
     /* Delivery number, increasing over the worker's lifetime. 0 for events. */
     uint64_t delivery;
     jobq_counters counters;
-    /* Relative deadlines count from deadline_base_ms: the push, manual retry or replacement. */
-    int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
+    int64_t fence; /* the job's fencing token, which increases with each delivery */
+    int64_t enqueued_at_ms;
+    int64_t deadline_base_ms; /* deadlines count from here: the push, manual retry or replacement */
+    int64_t delivered_at_ms, delivered_mono_ms; /* by the store's clock and the monotonic clock */
     jobq_lease_token token; /* proves to the store that the job is still reserved */
     jobq__policy policy;
     uint8_t priority;
     uint8_t body_in_overflow; /* the body is in the slot's overflow buffer */
     uint16_t concurrency;     /* maximum jobs in the child; 1 = exclusive */
-    /* event_n and data_n are the lengths of an event's name and fields (common/event.c). */
-    uint32_t id_n, queue_n, name_n, header_n, event_n;
-    uint32_t data_n;
+    uint32_t id_n, queue_n, name_n, header_n;
+    uint32_t event_n, data_n; /* the lengths of an event's name and fields (common/event.c) */
     uint64_t body_n;
     /* If this job runs the `failed` callback of a dead job: the length of that job's description
      * (jobq__info_pack), which follows the body. */
@@ -65,11 +73,14 @@ typedef struct {
     int64_t log_dropped; /* lines that did not fit into the log */
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
-    uint8_t has_reset_limits;   /* a step was saved, so the job gets all its tries again */
-    uint8_t in_step;            /* the attempt ended inside a step */
+    /* A step is a named part of a handler whose result is saved, so that a retry can skip it. */
+    uint8_t has_reset_limits; /* a step was saved, so the job gets all its tries again */
+    uint8_t in_step;          /* the attempt ended inside a step */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
     jobq__cause cause;  /* details of why the attempt ended */
 } jobq__result_message;
+
+/* ---- slots ----------------------------------------------------------------------------------- */
 
 /* Life cycle of a slot (slot.c):
  *
@@ -104,33 +115,42 @@ typedef struct {
 /* A "run entry": what a child publishes about one running job. The master uses it to enforce the
  * timeout, and the dispatcher to decide the job's outcome if the child dies.
  *
- * Entries are reused without being cleared. So instead of a flag, a field such as step_delivery
- * holds a delivery number, and counts as set if that equals delivery_number. */
+ * Entries are reused without being cleared, so a boolean would carry over to the next job. Each
+ * flag is therefore a delivery number, and is set if it equals delivery_number. For example,
+ * step_delivery = 7 means "inside a step" while delivery 7 runs, and nothing for delivery 8. */
 typedef struct {
     jobq__atomic_u64 delivery_number; /* 0 = none; written last */
-    jobq__atomic_i64 started_ms, deadline_ms /* monotonic, 0 = none */, grace_ms;
-    jobq__atomic_u64 interrupt_received_by; /* the delivery whose handler received the interrupt */
+    jobq__atomic_i64 started_ms;
+    jobq__atomic_i64 deadline_ms; /* when the job times out (monotonic), or 0 for never */
+    jobq__atomic_i64 grace_ms;    /* how long it may then continue before the child is killed */
+
+    /* An interrupt asks the handler to end, after a timeout or a forced stop. The master writes
+     * interrupt_kind, then interrupt_sent_to, and then sends SIGURG. The child confirms it. */
+    jobq__atomic_u64 interrupt_received_by; /* flag */
     jobq__atomic_i64 interrupt_received_ms;
-    /* The master writes the kind, then the delivery number, and then sends SIGURG. */
-    jobq__atomic_u32 interrupt_kind; /* JOBQ_INTERRUPT_* */
-    jobq__atomic_u64 interrupt_sent_to;
+    jobq__atomic_u32 interrupt_kind;    /* JOBQ_INTERRUPT_* */
+    jobq__atomic_u64 interrupt_sent_to; /* flag */
     jobq__atomic_i64 interrupt_sent_ms;
-    /* These two correspond to has_done_statement and has_reset_limits in jobq__result_message. */
-    jobq__atomic_u64 done_statement_delivery;
-    jobq__atomic_u64 reset_limits_delivery;
-    jobq__atomic_u64 log_delivery; /* child: the delivery whose lines are in jobq__slot_log */
-    /* Set while the job is inside a step, which the following fields describe. */
-    jobq__atomic_u64 step_delivery;
-    int64_t step_timeout_ms, step_backoff_ms;
+
+    /* Flags for what the result message would have said, in case the child dies without one. */
+    jobq__atomic_u64 done_statement_delivery; /* has_done_statement */
+    jobq__atomic_u64 reset_limits_delivery;   /* has_reset_limits */
+    jobq__atomic_u64 log_delivery;            /* the lines in jobq__slot_log are this job's */
+
+    /* The step that is running. */
+    jobq__atomic_u64 step_delivery; /* flag: the job is inside a step */
+    int64_t step_timeout_ms;
+    int64_t step_backoff_ms; /* the retry delay if the child dies in the step */
     char running_step[JOBQ__RUNNING_STEP_SIZE];
-    jobq__atomic_u64 step_report_sequence; /* a seqlock, as in jobq__progress_report */
+    jobq__atomic_u64 step_report_sequence; /* odd while the child writes step_report */
     jobq__step_report step_report;
-    /* An outcome that is known before the handler returns. The dispatcher uses it if the child dies
-     * first. The child writes recorded_delivery last. */
+
+    /* An outcome that is known before the handler returns, as after release() or fail(). The
+     * dispatcher uses it if the child dies first. */
     jobq__atomic_u32 recorded_outcome;
     jobq__cause recorded_cause;
     jobq__atomic_i64 recorded_delay_ms;
-    jobq__atomic_u64 recorded_delivery;
+    jobq__atomic_u64 recorded_delivery; /* flag, written last */
 } jobq__run;
 
 /* A running job's latest progress, written by the child and read by the dispatcher. This is a
@@ -163,6 +183,8 @@ typedef struct {
 
     /* jobq__slot_clear zeroes everything from here on. The two large fields above are left out,
      * because writing to them would make the kernel allocate their pages. */
+
+    /* The process, from its start to its exit. */
     jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
     _Atomic int32_t pid;               /* master */
     _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
@@ -175,35 +197,49 @@ typedef struct {
     jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child or master: the child will retire soon, so its replacement is forked in advance */
     jobq__atomic_u32 recycle_due;
-    jobq__run run;                /* the first entry; see jobq__slot_run */
-    jobq__atomic_u32 runs_used;   /* child: high-water mark of the run entries */
+
+    /* The running jobs. An async child can have several. */
+    jobq__run run;              /* the first entry; see jobq__slot_run */
+    jobq__atomic_u32 runs_used; /* child: high-water mark of the run entries */
+
+    /* Why the child has died. */
     jobq__atomic_u32 interrupted; /* child: it exits because a job was interrupted */
     /* The master writes these two before it kills the child. */
-    jobq__atomic_u32 kill_kind;
+    jobq__atomic_u32 kill_kind;       /* JOBQ__KILL_* */
     jobq__atomic_u64 killed_delivery; /* the delivery that caused the kill */
-    jobq__atomic_u32 fatal_n;         /* child: length of the message below, written last */
+    jobq__atomic_u32 fatal_n;         /* child: length of its fatal error message, written last */
     char fatal[JOBQ__FATAL_SIZE];
     /* Child: the length and delivery number of recorded_error. The number is written last. */
     jobq__atomic_u32 recorded_error_n;
     jobq__atomic_u64 recorded_error_delivery;
-    bool has_json_output; /* master, before the fork: it wraps the child's stdout in JSON */
+
+    /* For the worker's log. */
+    bool has_json_output; /* master, before the fork: the child's stdout is logged as JSON */
     /* Child, if has_json_output: the job whose output is in the stdout pipe, or "". */
     char output_job_id[JOBQ_ID_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
-    jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY]; /* see JOBQ__ASSIGNED */
-    jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY];  /* dispatcher: see JOBQ__MARK_LOST */
+
+    /* An entry for each delivery that was sent to this child. */
+    jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY]; /* JOBQ__ASSIGNED, JOBQ__RUNNING, ... */
+    jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY];  /* dispatcher: JOBQ__MARK_* */
+
     /* Bytes in the overflow buffer for bodies. The dispatcher sets it and the child resets it. */
     jobq__atomic_i64 overflow_used;
     /* Length and delivery number of the result in the overflow buffer. The child sets the number
      * last. The dispatcher resets both once the result is stored. */
     jobq__atomic_i64 large_result_n;
     jobq__atomic_u64 large_result_owner;
+
+    /* Counters and measurements. */
     jobq__atomic_u32 progress_updates; /* child: incremented with each progress report */
     jobq__atomic_i64 jobs_run;         /* child: handlers it ran */
     jobq__usage_meter meter;           /* child: measures a job's CPU time and memory */
     jobq_usage final_usage;            /* master, before DEAD: of the job that was running */
-    /* Child: the options of a handler that it has looked up on demand (scheduler/resolve.h). */
+
+    /* Child: the options (tries, timeout, ...) of a handler that was not registered in advance. The
+     * child looks them up for the dispatcher, which schedules the job (scheduler/resolve.h). */
     jobq__policy resolved_policy;
+
     jobq__ring jobs, results;
 } jobq__slot;
 
@@ -230,10 +266,12 @@ enum {
     JOBQ__DELIVERY_POSTPONED /* ended; writing its outcome met a database lock and is retried */
 };
 
-/* What must be written to the store before a job starts (scheduler/write_ahead.h). START: the job
- * is listed as running. KEY: its unique key is released. RATE: the start is reported to its rate
- * limit. */
-enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2, JOBQ__WRITE_AHEAD_RATE = 4 };
+/* What must be written to the store before a job starts (scheduler/write_ahead.h). */
+enum {
+    JOBQ__WRITE_AHEAD_START = 1, /* list the job as running */
+    JOBQ__WRITE_AHEAD_KEY = 2,   /* release its unique key */
+    JOBQ__WRITE_AHEAD_RATE = 4   /* report the start to its rate limit */
+};
 
 /* One reserved job. After a crash, the next dispatcher continues from these entries. */
 typedef struct {
@@ -264,6 +302,8 @@ typedef struct {
     uint16_t queue_n, name_n;
     char id[JOBQ_ID_SIZE], queue[131], name[256];
 } jobq__delivery;
+
+/* ---- access to the shared memory ------------------------------------------------------------- */
 
 /* One process's pointers into the shared memory, and the pipes that wake the other processes. */
 typedef struct {

@@ -20,22 +20,22 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 from ._callbacks import is_loop_running
-from ._connections import _is
+from ._connections import _is as is_instance_of
 from ._process import django_connections
 from ._reporting import class_name, log_exception
 from .errors import UncommittedTransaction
 
 
 class State(enum.IntEnum):
-    """Whether a connection is in a transaction, and who began it.
-
-    The order matters. Only IDLE is false, and from IMPLICIT on a transaction is known to be open.
-    """
+    """Whether a connection is in a transaction, and who began it."""
 
     IDLE = 0
     UNKNOWN = 1  # the client cannot tell; a rollback does no harm if it is idle
     IMPLICIT = 2  # the client began it: an ORM session, or autocommit is off
     EXPLICIT = 3  # the application began it
+
+
+_KNOWN_OPEN = (State.IMPLICIT, State.EXPLICIT)
 
 
 def _state(in_transaction: bool, autocommit: bool) -> State:
@@ -110,7 +110,11 @@ class _Psycopg(_Client):
 
     def ping(self) -> None:
         db = self.db
-        if db.closed or self.state() or _is(db, "psycopg", "AsyncConnection"):
+        if (
+            db.closed
+            or self.state() is not State.IDLE
+            or is_instance_of(db, "psycopg", "AsyncConnection")
+        ):
             return
         socket = select.poll()
         socket.register(db.fileno(), select.POLLIN)
@@ -143,8 +147,10 @@ class _PyMySQL(_Client):
             return State.IDLE
         autocommit = self.db.get_autocommit()
         state = _state(self.db.server_status & self._IN_TRANSACTION, autocommit)
-        # A query that returns rows does not update the status.
-        return state if state or autocommit else State.UNKNOWN
+        if state is State.IDLE and not autocommit:
+            # A SELECT may have begun a transaction: queries with rows do not update server_status.
+            return State.UNKNOWN
+        return state
 
     def ping(self) -> None:
         # `open` is False for both a lost and a closed connection, but only a second close() raises.
@@ -172,8 +178,9 @@ class _Mysqlclient(_Client):
 
 class _Session(_Client):
     name = "a SQLAlchemy session"
-    # The outer transactions that have had a savepoint. They do not count as explicit, because
-    # SQLAlchemy also reports the origin BEGIN if begin_nested() has started one implicitly.
+    # On an idle session, begin_nested() starts an outer transaction as well as a savepoint.
+    # SQLAlchemy gives it the origin BEGIN, as if the application had called begin(). So the origin
+    # is ignored for the transactions in this set, which have had a savepoint.
     _had_savepoint: weakref.WeakSet[Any] = weakref.WeakSet()
 
     @staticmethod
@@ -194,8 +201,8 @@ class _Session(_Client):
     @staticmethod
     def _state_of(session: Any) -> State:
         transaction = session.get_transaction()
-        if transaction is None:  # a test may have bound it to a connection in a transaction
-            is_bound = _is(session.bind, "sqlalchemy.engine", "Connection")
+        if transaction is None:  # a test may have begun one on the session's connection
+            is_bound = is_instance_of(session.bind, "sqlalchemy.engine", "Connection")
             return _state(is_bound and session.bind.in_transaction(), autocommit=False)
         origin = getattr(transaction, "origin", None)  # since SQLAlchemy 2.0
         began = origin and origin.name == "BEGIN" and transaction not in _Session._had_savepoint
@@ -228,8 +235,9 @@ class _ScopedSession(_Session):
                 return State.IDLE
         except Exception:  # its scope has ended, such as Flask's application context
             return State.IDLE
-        # An idle session is reported as UNKNOWN, so that roll_back() removes it too.
-        return self._state_of(self.db()) or State.UNKNOWN
+        state = self._state_of(self.db())
+        # The next job must not inherit even an idle session. UNKNOWN makes roll_back() remove it.
+        return State.UNKNOWN if state is State.IDLE else state
 
     def roll_back(self) -> None:
         try:
@@ -284,7 +292,7 @@ _CLIENTS: list[tuple[str, str, type[_Client]]] = [
 
 
 def _client_class(db: Any) -> type[_Client] | None:
-    return next((cls for module, name, cls in _CLIENTS if _is(db, module, name)), None)
+    return next((cls for module, name, cls in _CLIENTS if is_instance_of(db, module, name)), None)
 
 
 def in_manual_django_transaction(connection: Any) -> bool:
@@ -302,7 +310,7 @@ def end_django_transactions(implicit: bool = True) -> str | None:
         state = client.state()
         if state is State.EXPLICIT:
             name = client.name
-        if state is State.EXPLICIT or (state and implicit):
+        if state is State.EXPLICIT or (implicit and state is not State.IDLE):
             client.roll_back()
     return name
 
@@ -319,10 +327,14 @@ def uncommitted(connection: str) -> UncommittedTransaction:
 
 
 class Rollback(NamedTuple):
-    """A rollback that the worker must run as application code, because it may block or be async."""
+    """A pending rollback. The worker calls run() like a handler, since it may block or be async.
 
-    run: Callable[[], Any]  # may return the name of a connection with an explicit transaction
-    explicit_connection: str | None  # the same name, if it is known before run()
+    The worker reports an explicit transaction by the name of its connection. That name is normally
+    in `explicit_connection`. For connections of another thread, run() returns it instead.
+    """
+
+    run: Callable[[], Any]
+    explicit_connection: str | None
 
 
 def _refuse_rollback(name: str) -> None:
@@ -333,13 +345,20 @@ def _refuse_rollback(name: str) -> None:
     )
 
 
+def _async_django_rollback(*, implicit: bool) -> Rollback:
+    """Async code uses Django in the thread of sync_to_async(), which has its own connections."""
+    end = sys.modules["asgiref.sync"].sync_to_async(end_django_transactions)
+    return Rollback(partial(end, implicit), None)
+
+
 class Transactions:
     """The connections that one worker checks.
 
     Two kinds of transactions date from before the first job, and are exempt from rollbacks:
 
-    - The caller's: code that runs a worker in its own process, such as a test, had it open.
-    - The setup's: a listener of child.started, which prepares each process, began it implicitly.
+    - Begun by the caller: a test opens a transaction, and runs a worker inside it.
+    - Begun by the setup: a listener of the event child.started, which prepares each process, runs
+      `SET search_path` with autocommit off. A rollback would undo that setting.
 
     While several async jobs run at once, nothing is rolled back, because another job may be using
     the transaction.
@@ -348,11 +367,12 @@ class Transactions:
     active: Transactions | None = None  # of the worker that runs jobs in this process
 
     def __init__(self) -> None:
-        self.concurrent_jobs = 0  # running now
+        # _concurrent.py maintains these two.
+        self.concurrent_jobs = 0  # the async jobs that are running now
         self.overlapped = False  # jobs ran at once, so a transaction may be that of another job
         # The connections of Worker.add_connection(), as {id(): (client class, reference to it)}.
         self.registered: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}
-        self._recent: list[Any] = []  # keeps new connections alive until they have been checked
+        self._unchecked: list[Any] = []  # keeps new connections alive until the last check
         # The id() of each connection with an exempt transaction, until it is next seen idle.
         self._begun_by_caller: set[int] = set()
         self._begun_by_setup: set[int] = set()
@@ -373,7 +393,7 @@ class Transactions:
         else:
             registered[key] = cls, weakref.ref(db, lambda _: registered.pop(key, None))
         if self.concurrent_jobs <= 1:
-            self._recent.append(db)
+            self._unchecked.append(db)
 
     def _clients(self) -> Iterator[_Client]:
         """Yields the connections that can be checked now, and forgets those that are gone."""
@@ -384,20 +404,22 @@ class Transactions:
                     self.registered.pop(key, None)
                 else:
                     yield client
-        if "django.db" in sys.modules and not is_loop_running():  # where Django forbids queries
+        # Django forbids queries on an event loop.
+        if "django.db" in sys.modules and not is_loop_running():
             yield from map(_Django, django_connections())
 
     def _scan_open(self) -> Iterator[tuple[_Client, State]]:
         """Yields the connections that are not idle, except for those in the caller's transaction.
 
-        It also ends the exemption of each connection that has left its transaction.
+        An exemption covers one transaction. So the scan also ends the exemption of each connection
+        that has committed or rolled back: its next transaction will be that of a job.
         """
         for client in self._clients():
             state, key = client.state(), id(client.db)
-            if state < State.IMPLICIT:
+            if state not in _KNOWN_OPEN:
                 self._begun_by_caller.discard(key)
                 self._begun_by_setup.discard(key)
-            if state and key not in self._begun_by_caller:
+            if state is not State.IDLE and key not in self._begun_by_caller:
                 yield client, state
 
     def ping(self) -> None:
@@ -407,13 +429,10 @@ class Transactions:
 
     def exempt_caller_transactions(self) -> None:
         """Leaves the transactions that are open now, such as a test's, to the worker's caller."""
-        self._begun_by_caller = {id(c.db) for c in self._clients() if c.state() >= State.IMPLICIT}
+        self._begun_by_caller = {id(c.db) for c in self._clients() if c.state() in _KNOWN_OPEN}
 
     def exempt_setup_transactions(self) -> None:
-        """Exempts the implicit transactions that child.started has left open outside ORM sessions.
-
-        A rollback would undo the settings that it has made, such as `SET search_path`.
-        """
+        """Exempts the implicit transactions that child.started left open outside ORM sessions."""
         self._begun_by_setup = {
             id(client.db)
             for client, state in self._scan_open()
@@ -423,7 +442,7 @@ class Transactions:
     def find_open(self) -> str | None:
         """Names a connection on which the running job is known to have a transaction."""
         for client, state in self._scan_open():
-            if state >= State.IMPLICIT and id(client.db) not in self._begun_by_setup:
+            if state in _KNOWN_OPEN and id(client.db) not in self._begun_by_setup:
                 return client.name
         return None
 
@@ -433,15 +452,16 @@ class Transactions:
         They could otherwise lock the database in which that failure is about to be stored.
         """
         for client, state in self._scan_open():
-            if state >= State.IMPLICIT and id(client.db) not in self._begun_by_setup:
+            if state in _KNOWN_OPEN and id(client.db) not in self._begun_by_setup:
                 with suppress(Exception):  # rollbacks() repeats it after the handler
                     client.roll_back()
 
     def rollbacks(self, *, last: bool, failed: bool, awaited: bool) -> Iterator[Rollback]:
         """Yields what must be rolled back after application code has returned.
 
-        Listeners and cleanups may still commit an implicit transaction, so it stays open until the
-        `last` check, unless the job has `failed`. `awaited` means that async code has run.
+        The worker checks after each stage of a job: its handler, its listeners and its cleanups.
+        A later stage may still commit an implicit transaction, so that stays open until the `last`
+        check, unless the job has `failed`. `awaited` means that async code has run.
         """
         if not self.registered and "django.db" not in sys.modules:
             return
@@ -451,21 +471,28 @@ class Transactions:
         for client, state in found:
             if self.concurrent_jobs > 1:  # another job has started during a rollback
                 return
-            if id(client.db) in self._begun_by_setup:
-                if failed:
-                    self._begun_by_setup.discard(id(client.db))
-                    yield Rollback(partial(_refuse_rollback, client.name), None)
-            elif last or failed:
-                yield Rollback(client.roll_back, client.name if state is State.EXPLICIT else None)
+            if rollback := self._plan_rollback(client, state, last=last, failed=failed):
+                yield rollback
         if self.concurrent_jobs > 1:
             return
         if awaited and "django.db" in sys.modules and "asgiref.sync" in sys.modules:
-            # Async code uses Django in the thread of sync_to_async(), which has its own
-            # connections.
-            end = sys.modules["asgiref.sync"].sync_to_async(end_django_transactions)
-            yield Rollback(partial(end, last or failed), None)
+            yield _async_django_rollback(implicit=last or failed)
         if last:
-            self._recent.clear()
+            self._unchecked.clear()
+
+    def _plan_rollback(
+        self, client: _Client, state: State, *, last: bool, failed: bool
+    ) -> Rollback | None:
+        """Returns what to do about one transaction, or None if it may stay open."""
+        if id(client.db) in self._begun_by_setup:
+            if not failed:
+                return None
+            # The failed job's writes cannot be rolled back without losing the setup's settings.
+            self._begun_by_setup.discard(id(client.db))
+            return Rollback(partial(_refuse_rollback, client.name), None)
+        if last or failed:
+            return Rollback(client.roll_back, client.name if state is State.EXPLICIT else None)
+        return None
 
     def close_old_django_connections(self) -> None:
         """Closes broken and expired connections, as Django does before and after each request."""

@@ -1,16 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Atomically applies to one queue the decisions of the coordinator: the code in each worker that
--- applies limits, fires schedules and advances flows. The coordinator works in rounds. A round
--- locks the queue and reads its state with kv_read.lua, decides in C, and ends with this script,
--- which writes the new state, deletes the processed input, pushes and admits jobs, and releases the
--- lock.
+-- applies limits, fires schedules and advances chains and batches. It works in rounds:
+--
+-- 1. kv_read.lua takes the "claim", an expiring lock on the queue. It reads the coordinator's
+--    key-value state and two inputs: the "journal", a log of job events and messages, and the
+--    "arrivals", the number of jobs in each group (such as a customer) that a limit newly blocks.
+-- 2. C code decides what to do. For example, the journal says that a job of the group "acme" has
+--    finished, so one of acme's blocked jobs is to be "admitted" (made ready).
+-- 3. This script writes the new state, deletes the processed input, pushes and admits jobs, and
+--    releases the claim.
 --
 -- Redis cannot roll back, so everything that can reject the commit is checked before the first
 -- write.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    claim token (0: a commit without the lock, which does not store ARGV[2..3])
+--   ARGV[1]    the token of the claim, or 0 to commit without one (which ignores ARGV[2..3])
 --   ARGV[2]    when the coordinator must run again (0: never)
 --   ARGV[3]    the queue's new flags (JOBQ_QUEUE_*)
 --   ARGV[4]    1 if the pushes must fit into the queue's capacity
@@ -24,8 +29,8 @@
 --                - processed arrivals: group, count
 --                - messages to append to the journal for a later round
 --                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
---                - jobs to admit: group, number of jobs, their JOBQ_ADMISSION_* flags, and a mark
---                  (8 opaque bytes; see admit())
+--                - jobs to admit: group, number of jobs, how they count against the limits
+--                  (JOBQ_ADMISSION_*), and 8 opaque bytes (`mark` in admit())
 --              The remaining arguments move waiting jobs between groups (includes/moves.lua).
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
@@ -34,13 +39,6 @@
 --     only after RDS_COMMIT_OK
 --   - the queue's flags, when the next round is due (0: never), and when the claim ends (0: none)
 --   - a flat list of the rejected pushes: index (from 0), RDS_PUSH_*, owner of the unique key or ''
---
--- Terms:
---   claim     the expiring lock of a round; its holder is identified by a token
---   group     a name, such as a customer, that jobs share for concurrency and rate limits
---   admit     to make a job ready that was blocked, waiting for the limits of its group
---   journal   the log of job events and messages that is the input of a round
---   arrivals  further input: for each group, the number of newly blocked jobs
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -54,6 +52,8 @@
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
+
+-- ---- arguments ----------------------------------------------------------------------------------
 
 local queue, token, wake_at, flags = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 7
@@ -71,32 +71,32 @@ local function is_empty(list)
     return list.first > list.last
 end
 
-local writes, deletions, entries, arrivals = next_list(), next_list(), next_list(), next_list()
+local writes, deletions, old_entries, arrivals = next_list(), next_list(), next_list(), next_list()
 local messages, pushes, admissions = next_list(), next_list(), next_list()
 
-local items = {}
+local new_jobs = {}
 for arg = pushes.first, pushes.last, RDS_ITEM_ARGS + 1 do
     local item = read_item(arg)
     item.ignores_capacity = ARGV[arg + RDS_ITEM_ARGS] == '1'
-    items[#items + 1] = item
+    new_jobs[#new_jobs + 1] = item
 end
 
--- Step 1: check.
+-- ---- checks -------------------------------------------------------------------------------------
 
 -- Whether the queue's capacity allows all pushes. A push whose unique key is taken, also by an
 -- earlier push of this commit, will be rejected and needs no room.
 local function pushes_fit()
     local capacity = tonumber(call('GET', queue .. ':capacity')) or 0
-    local room, is_taken = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
-    for _, item in ipairs(items) do
+    local room, seen_keys = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
+    for _, item in ipairs(new_jobs) do
         local key = item.unique_key
-        if not (key and (is_taken[key] or call('HEXISTS', queue .. ':unique', key) == 1)) then
+        if not (key and (seen_keys[key] or call('HEXISTS', queue .. ':unique', key) == 1)) then
             if room <= 0 and not item.ignores_capacity then
                 return false
             end
             room = room - 1
             if key then
-                is_taken[key] = true
+                seen_keys[key] = true
             end
         end
     end
@@ -110,7 +110,8 @@ elseif must_fit and not pushes_fit() then
     return {now, RDS_COMMIT_DOES_NOT_FIT}
 end
 
--- The key :priorities exists as long as the queue is in the store-wide list of queues.
+-- A queue that gets its first data must be added to the store-wide list of queues. It is already in
+-- that list if its key :priorities exists.
 local adds_data = not (is_empty(writes) and is_empty(messages) and is_empty(pushes) and
     is_empty(admissions))
 local is_new_queue = adds_data and call('EXISTS', queue .. ':priorities') == 0
@@ -124,7 +125,7 @@ else
     fail_at_maxmemory(queue)
 end
 
--- Step 2: write.
+-- ---- functions that write -----------------------------------------------------------------------
 
 local function call_with_list(command, suffix, list)
     call_in_chunks(command, queue .. suffix, ARGV, list.first, list.last)
@@ -175,21 +176,26 @@ local function push_item(item)
     return RDS_PUSH_STORED
 end
 
--- admit_job() collects the fields to delete from :jobs (where blocked jobs are stored) and to set
--- in :ids (job id to stream entry). Both are written at the end of step 2.
+-- An admitted job moves from the hash :jobs to a stream of ready jobs, and the hash :ids records
+-- its new location. admit_job() collects the changes to both hashes in these lists, so that they
+-- can be written in bulk after all admissions.
 local admitted_ids, ids_and_locations = {}, {}
 
 local function admit_job(id, record, admission)
-    local priority = RDS_PRIORITIES + record.priority -- the stream for admitted jobs
+    -- Each priority has a second stream for admitted jobs, numbered from RDS_PRIORITIES.
+    local priority = RDS_PRIORITIES + record.priority
     ensure_stream(queue, priority)
     admitted_ids[#admitted_ids + 1] = id
     local meta = with_admission(with_available_time(record.meta, now), admission)
     append_pair(ids_and_locations, id, append_entry(queue, priority, record.job, 'm', meta))
 end
 
--- Makes the first `count` blocked jobs of a group ready. If there are fewer, a shortfall entry in
--- the journal gives the coordinator the missing number and its own `mark`, so that it can correct
--- its counts. The loop also skips members of :blocked whose jobs were deleted manually.
+-- Makes the first `count` blocked jobs of a group ready. The sorted set :blocked indexes them. The
+-- loop skips stale members of that index, whose jobs were deleted manually.
+--
+-- The coordinator may ask for 5 jobs when only 3 are left. It has then charged the limit for 2 jobs
+-- too many, so a "shortfall" entry in the journal tells the next round to correct that. `mark` is
+-- only copied into that entry.
 local function admit(group, count, admission, mark)
     local from, to = group_bounds(group)
     while count > 0 do
@@ -212,7 +218,7 @@ local function admit(group, count, admission, mark)
     end
 end
 
--- Releases the lock, and stores the time of the next round and the flags. Zeros are not stored, so
+-- Releases the claim, and stores the time of the next round and the flags. Zeros are not stored, so
 -- that the hash :coordinator disappears if the queue does not need the coordinator.
 local function release_claim()
     call('HDEL', state_key, 'claim', 'claimed_until', 'wake_at', 'flags')
@@ -221,30 +227,32 @@ local function release_claim()
     end
 end
 
+-- ---- the commit ---------------------------------------------------------------------------------
+
 if is_new_queue then
     register_with_priorities(queue, '') -- it has no stream yet
 end
 if has_claim then
-    skip_journal_wakeup(queue) -- step 3 decides whether to wake a worker
+    skip_journal_wakeup(queue) -- the end of this script decides whether to wake a worker
     release_claim()
 end
 
 write_keys()
-call_with_list('XDEL', ':journal', entries)
+call_with_list('XDEL', ':journal', old_entries)
 subtract_arrivals()
 for arg = messages.first, messages.last do
     journal_message(queue, ARGV[arg])
 end
 
-local push_results = {}
-for i, item in ipairs(items) do
+local rejected_pushes = {}
+for i, item in ipairs(new_jobs) do
     local result, owner = push_item(item)
     if result ~= RDS_PUSH_STORED then
-        append_all(push_results, {i - 1, result, owner or ''})
+        append_all(rejected_pushes, {i - 1, result, owner or ''})
     end
 end
 
-if ARGV[next_arg] then
+if ARGV[next_arg] then -- arguments remain after the seven lists
     move_jobs(queue, next_arg, #ARGV)
 end
 for arg = admissions.first, admissions.last, 4 do
@@ -254,15 +262,17 @@ end
 call_in_chunks('HDEL', queue .. ':jobs', admitted_ids)
 call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
 
--- Step 3: wake a worker if the next round is needed sooner than the idle workers expect.
+-- ---- waking a worker ----------------------------------------------------------------------------
 
+-- Idle workers expect the next round at the old wake_at. One of them is woken if a round is needed
+-- now, or sooner than that, for example because this round has added a schedule.
 local new_flags, due_at, claimed_until = queue_status(queue, now)
-local old_time, new_time = tonumber(old_wake_at or 0), tonumber(wake_at)
-local is_earlier = new_time > 0 and (old_time == 0 or new_time < old_time)
+local old_wake_ms, new_wake_ms = tonumber(old_wake_at or 0), tonumber(wake_at)
+local is_earlier = new_wake_ms > 0 and (old_wake_ms == 0 or new_wake_ms < old_wake_ms)
 
 -- JOBQ_QUEUE_HAS_RUNNABLE means that the limits would allow more blocked jobs to run.
 local needs_round = has_flag(new_flags, JOBQ_QUEUE_HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
 if has_claim and (needs_round or is_earlier) then
     wake_worker(queue, 'ready')
 end
-return {now, RDS_COMMIT_OK, new_flags, due_at, claimed_until, push_results}
+return {now, RDS_COMMIT_OK, new_flags, due_at, claimed_until, rejected_pushes}

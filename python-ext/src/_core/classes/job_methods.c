@@ -5,11 +5,10 @@
  * The methods whose names begin with an underscore are for the package's own Python code. The table
  * at the end documents the others.
  *
- * To settle a job is to store the outcome of its attempt. An interrupt ends a handler early, after
- * a timeout or a forced stop. A delay of -1 means that none was given.
- *
- * A method that calls the store sets `used_store`. The worker then takes the job's lock before it
- * settles the job, in case another thread is still in such a call.
+ * A handler may use its Job from several threads, but the library's connections are not
+ * thread-safe. Calls that may use a connection therefore hold the job's lock, which is recursive.
+ * Methods that query the store for a handler also set `used_store`. That makes the worker wait for
+ * the lock before it settles the job (stores its outcome), in case such a call is still running.
  */
 #include "classes/steps.h"
 #include "classes/worker.h"
@@ -33,22 +32,24 @@ static bool begin_call(core_job *self, bool lock)
     return false;
 }
 
-/* Runs `result = call` without the GIL (Python's global lock). If the job has ended, it raises
- * instead and leaves `result` unchanged.
- *
- * With `always_lock`, it holds the job's lock during the call. Otherwise it does so only if the job
- * shares the Queue's connection (needs_lock). That suffices for calls which, in a worker's child
- * process, use no connection. */
-#define JOB_CALL(job, always_lock, result, call)                 \
-    do {                                                         \
-        const bool locked_ = (always_lock) || (job)->needs_lock; \
-        if (begin_call(job, locked_)) {                          \
-            WITHOUT_GIL(result = (call));                        \
-            if (locked_) {                                       \
-                core_lock_release((job)->lock);                  \
-            }                                                    \
-        }                                                        \
+/* Runs `result = call` without the GIL (Python's global lock), and under the job's lock if
+ * `take_lock` is true. If the job has ended, it raises instead and leaves `result` unchanged. */
+#define JOB_CALL(job, take_lock, result, call)  \
+    do {                                        \
+        const bool locked_ = (take_lock);       \
+        if (begin_call(job, locked_)) {         \
+            WITHOUT_GIL(result = (call));       \
+            if (locked_) {                      \
+                core_lock_release((job)->lock); \
+            }                                   \
+        }                                       \
     } while (0)
+
+#define CALL_LOCKED(job, result, call) JOB_CALL(job, true, result, call)
+
+/* For calls such as progress(). In a worker's child process they use no connection, and so need no
+ * lock. Elsewhere, as after Queue.reserve(), they use the Queue's connection (`needs_lock`). */
+#define CALL_LOCKED_UNLESS_CHILD(job, result, call) JOB_CALL(job, (job)->needs_lock, result, call)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
@@ -65,6 +66,20 @@ static bool set_result(core_job *self, PyObject *value)
                                                              (size_t)PyBytes_Size(bytes)));
     Py_XDECREF(bytes);
     return ok;
+}
+
+/* Clears the pending exception, records its text in place of the job's result, and returns it. */
+static PyObject *store_exception_as_result(core_job *self)
+{
+    PyObject *error = core_exception_take();
+    PyObject *text = error ? PyObject_Str(error) : NULL;
+    PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
+    PyErr_Clear();
+    jobq_job_set_result_error(self->job, bytes ? PyBytes_AsString(bytes) : "",
+                              bytes ? (size_t)PyBytes_Size(bytes) : 0);
+    Py_XDECREF(bytes);
+    Py_XDECREF(text);
+    return error;
 }
 
 /* _set_result(value, encode): records a handler's return value, converted by `encode` unless that
@@ -86,16 +101,7 @@ static PyObject *job_set_result(core_job *self, PyObject *args)
     if (ok) {
         Py_RETURN_NONE;
     }
-
-    PyObject *error = core_exception_take();
-    PyObject *text = error ? PyObject_Str(error) : NULL;
-    PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
-    PyErr_Clear();
-    jobq_job_set_result_error(self->job, bytes ? PyBytes_AsString(bytes) : "",
-                              bytes ? (size_t)PyBytes_Size(bytes) : 0);
-    Py_XDECREF(bytes);
-    Py_XDECREF(text);
-    return error;
+    return store_exception_as_result(self);
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
@@ -106,7 +112,7 @@ static PyObject *job_set_result(core_job *self, PyObject *args)
 static PyObject *job_set_outcome(core_job *self, PyObject *args)
 {
     PyObject *delay, *result;
-    int64_t delay_ms = -1;
+    int64_t delay_ms = -1; /* none was given */
     int outcome, rc = 0;
     if (!PyArg_ParseTuple(args, "iOO", &outcome, &delay, &result) ||
         (delay != Py_None && !core_read_duration(delay, "delay", &delay_ms)) ||
@@ -114,8 +120,7 @@ static PyObject *job_set_outcome(core_job *self, PyObject *args)
         return NULL;
     }
     if (self->kind == CORE_JOB_RESERVED) {
-        JOB_CALL(self, /* always_lock */ true, rc,
-                 jobq_job_settle(self->job, (jobq_outcome)outcome, delay_ms));
+        CALL_LOCKED(self, rc, jobq_job_settle(self->job, (jobq_outcome)outcome, delay_ms));
     } else {
         jobq_job_record_outcome(self->job, (jobq_outcome)outcome, delay_ms);
     }
@@ -202,8 +207,7 @@ static PyObject *job_progress(core_job *self, PyObject *args)
     Py_ssize_t n;
     int rc = 0;
     if (PyArg_ParseTuple(args, "dz#", &percent, &note, &n) && require_active(self, "progress")) {
-        JOB_CALL(self, /* always_lock */ false, rc,
-                 jobq_job_progress(self->job, percent, note, (size_t)n));
+        CALL_LOCKED_UNLESS_CHILD(self, rc, jobq_job_progress(self->job, percent, note, (size_t)n));
     }
     return core_none_or_raise(self->state, rc);
 }
@@ -217,8 +221,8 @@ static PyObject *job_execute_fenced(core_job *self, PyObject *value)
         const char *p = PyBytes_AsString(statement);
         const size_t n = (size_t)PyBytes_Size(statement);
         self->used_store = true;
-        JOB_CALL(self, /* always_lock */ true, rc,
-                 jobq_job_execute_encoded(self->job, JOBQ_FORMAT_MSGPACK, p, n, &result));
+        CALL_LOCKED(self, rc,
+                    jobq_job_execute_encoded(self->job, JOBQ_FORMAT_MSGPACK, p, n, &result));
     }
     Py_XDECREF(statement);
     return core_check(self->state, rc) ? core_param_make(&result) : NULL;
@@ -231,7 +235,7 @@ static PyObject *job_throttle(core_job *self, PyObject *delay)
     int rc = 0;
     if (core_read_duration(delay, "delay", &ms) && require_active(self, "throttle")) {
         self->used_store = true;
-        JOB_CALL(self, /* always_lock */ true, rc, jobq_job_throttle(self->job, ms));
+        CALL_LOCKED(self, rc, jobq_job_throttle(self->job, ms));
     }
     return core_check(self->state, rc) ? Py_NewRef(Py_None) : NULL;
 }
@@ -242,7 +246,7 @@ static PyObject *job_revise(core_job *self, PyObject *item)
     jobq_message *message = jobq_message_new();
     int rc = 0;
     if (core_message_fill_item(self->state, message, item) && require_active(self, "revise")) {
-        JOB_CALL(self, /* always_lock */ true, rc, jobq_job_revise(self->job, message));
+        CALL_LOCKED(self, rc, jobq_job_revise(self->job, message));
     }
     PyObject *none = core_none_or_raise(self->state, rc);
     jobq_message_free(message);
@@ -271,8 +275,7 @@ static PyObject *job_done_statement(core_job *self, PyObject *args)
         return NULL;
     }
     self->used_store = true;
-    JOB_CALL(self, /* always_lock */ true, rc,
-             jobq_job_done_statement(self->job, placeholders, &statement));
+    CALL_LOCKED(self, rc, jobq_job_done_statement(self->job, placeholders, &statement));
     return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }
 
@@ -291,13 +294,14 @@ static PyObject *job_result_of(core_job *self, PyObject *key_object)
     core_str_arg key = {.name = "key", .optional = true};
     jobq_flow_result result = {0};
     int rc = 0;
-    /* Another thread's call would overwrite the result, so the lock is held until it is decoded. */
+    /* `result` will point into a buffer that another thread's call would overwrite. So the lock is
+     * taken here already, and held until the result is decoded. */
     if (!core_str_arg_read(key_object, &key) || !require_active(self, "result_of") ||
         !begin_call(self, /* lock */ true)) {
         return NULL;
     }
     self->used_store = true;
-    JOB_CALL(self, /* always_lock */ false, rc, jobq_job_result_of(self->job, key.p, &result));
+    CALL_LOCKED(self, rc, jobq_job_result_of(self->job, key.p, &result));
     PyObject *value = core_check(self->state, rc)
                           ? core_decode(self->state, result.format, result.body, result.n, NULL)
                           : NULL;
@@ -323,11 +327,9 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
     int rc = 0;
     self->used_store = true;
     if (view_or_none == Py_None) {
-        JOB_CALL(self, /* always_lock */ true, rc,
-                 jobq_job_add_members(self->job, messages, count));
+        CALL_LOCKED(self, rc, jobq_job_add_members(self->job, messages, count));
     } else if (view_or_none && core_queue_lock(view)) {
-        JOB_CALL(self, /* always_lock */ true, rc,
-                 jobq_view_add_members(view->queue, self->job, messages, count));
+        CALL_LOCKED(self, rc, jobq_view_add_members(view->queue, self->job, messages, count));
         core_queue_unlock(view);
     }
 
@@ -342,14 +344,14 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
 static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    JOB_CALL(self, /* always_lock */ false, rc, jobq_job_extend(self->job));
+    CALL_LOCKED_UNLESS_CHILD(self, rc, jobq_job_extend(self->job));
     return core_none_or_raise(self->state, rc);
 }
 
 static PyObject *job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    JOB_CALL(self, /* always_lock */ false, rc, jobq_job_keep_alive(self->job));
+    CALL_LOCKED_UNLESS_CHILD(self, rc, jobq_job_keep_alive(self->job));
     return core_none_or_raise(self->state, rc);
 }
 
@@ -358,7 +360,7 @@ static PyObject *job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
 static int poll_cancelled(core_job *self)
 {
     bool cancelled = false;
-    JOB_CALL(self, /* always_lock */ false, cancelled, jobq_job_is_cancelled(self->job));
+    CALL_LOCKED_UNLESS_CHILD(self, cancelled, jobq_job_is_cancelled(self->job));
     return PyErr_Occurred() ? -1 : cancelled;
 }
 
@@ -373,6 +375,7 @@ static PyObject *job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
     return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
 }
 
+/* An interrupt is the worker's request to end a handler early, after a timeout or a forced stop. */
 static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(args))
 {
     const int cancelled = poll_cancelled(self);
@@ -392,7 +395,8 @@ static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(ar
         return core_raise_interrupt(self->state, kind, self->job);
     }
 
-    /* Any other job is interrupted through the module's state, and only while its handler runs. */
+    /* Other jobs run one at a time, so their interrupt is kept in the module's state. It applies to
+     * this job only while its handler is running. */
     const bool is_in_handler =
         self->state->job == self->job && self->state->interruptible_depth > 0;
     if (is_in_handler && !core_interrupt_deliver(self->state)) {

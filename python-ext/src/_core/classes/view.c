@@ -3,9 +3,11 @@
  * The native part of Queue.using(connection), which returns a view: a Queue whose pushes run on the
  * application's own database connection, and so commit or roll back with its transaction.
  *
- * The library builds the SQL and passes each statement to execute(), which has a callable of
- * jobqueue/_view.py run it. A native view supports only the push methods. It shares the lock of its
- * parent, the Queue on which using() was called.
+ * The library builds the SQL and passes each statement to execute(). That hands it to
+ * view->execute, a Python callable from jobqueue/_view.py, which runs it on the connection.
+ *
+ * A native view supports only the push methods. A push holds the lock of the view's parent, the
+ * Queue on which using() was called, because the library's handles are not thread-safe.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -29,29 +31,17 @@ static bool add_values(jobq_rows *rows, PyObject *values)
     return count >= 0; /* -1 if `values` is not a list */
 }
 
-/* Runs a statement on the application's connection and adds its result to `rows`. If it fails, this
- * returns false and leaves the exception set, so that the push raises it.
- *
- * If the library recovers from such a failure, it calls this function with `statement` NULL to
- * discard the exception. KeyboardInterrupt and the like are kept, and the result is then false. */
-static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *rows)
+/* Runs a statement on the application's connection and adds its result to `rows`. On failure it
+ * returns false and leaves the exception set, so that the push raises it. */
+static bool run_statement(core_queue *view, const jobq_statement *statement, jobq_rows *rows)
 {
-    core_queue *view = user_data;
-    const PyGILState_STATE gil = PyGILState_Ensure();
+    /* After a statement has raised, the library may send another one to clean up. The first
+     * exception is set aside meanwhile, because the application needs to see that one. */
     PyObject *type, *value, *traceback;
-    if (!statement) {
-        const bool may_discard = PyErr_ExceptionMatches(PyExc_Exception);
-        if (may_discard) {
-            PyErr_Clear();
-        }
-        PyGILState_Release(gil);
-        return may_discard;
-    }
-
-    /* This statement may clean up after a failed one, whose exception must be kept. */
     PyErr_Fetch(&type, &value, &traceback);
-    /* The statement may wait for another thread's transaction, and that thread may need the lock to
-     * push before it commits. */
+
+    /* Keeping the Queue's lock could deadlock: this statement may wait for a row that another
+     * thread's transaction has locked, while that thread waits for the Queue in order to push. */
     core_queue_unlock(view);
     PyObject *arguments = core_statement_make(statement);
     PyObject *values = arguments ? PyObject_CallObject(view->execute, arguments) : NULL;
@@ -64,6 +54,26 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     if (type) {
         PyErr_Restore(type, value, traceback);
     }
+    return ok;
+}
+
+/* Clears the exception of a failed statement and returns true. KeyboardInterrupt and the like must
+ * reach the application, so they stay set, and the result is false. */
+static bool discard_exception(void)
+{
+    if (!PyErr_ExceptionMatches(PyExc_Exception)) {
+        return false;
+    }
+    PyErr_Clear();
+    return true;
+}
+
+/* The library's callback. A NULL `statement` means that the library can recover from the failure of
+ * the previous statement, so the push should not raise its exception. */
+static bool execute(void *view, const jobq_statement *statement, jobq_rows *rows)
+{
+    const PyGILState_STATE gil = PyGILState_Ensure();
+    const bool ok = statement ? run_statement(view, statement, rows) : discard_exception();
     PyGILState_Release(gil);
     return ok;
 }
@@ -105,6 +115,7 @@ PyObject *core_queue_join_with(core_queue *self, PyObject *callable)
     Py_RETURN_NONE;
 }
 
+/* Returns whether `dsn` names the SQL database that holds the store. It does not connect. */
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn)
 {
     const char *text = core_queue_check_initialized(self) ? core_read_cstring(dsn, "dsn") : NULL;

@@ -4,16 +4,16 @@
 -- reserves new ones. These queries read the store's status and reserve jobs, with separate
 -- statements (status.c, reserve.c) or with one compound statement (fast_path.c).
 --
--- Terms:
--- - Rescued job: one that became ready again because its worker's lease expired.
--- - Control version: a counter of pauses, restarts and cancel requests.
--- - Nonce: a random number that identifies one reservation.
--- - Fence: a delivery count that is never reset.
--- - Coordinator: the code that applies a queue's limits and advances its batches and chains. One
---   worker at a time runs it, under an expiring lock (the claim). One run is a round.
--- - Journal: the table of job events that the coordinator has yet to process.
+-- A job's primary key is `seq`. Reserving the job replaces the state in its column state_or_worker
+-- by the key of the worker's record (FIRST_WORKER or higher), and sets `nonce` to a random number,
+-- which the worker must present to settle it. If the worker's lease expires, the job is "rescued":
+-- it becomes ready again, in STATE_RESCUED.
 --
--- common.sql explains the notation, and ../schema.sql the columns.
+-- The status also tells a worker when to run a queue's "coordinator", the code that applies limits
+-- and advances batches and chains. Its input is the "journal", a table of job events. One worker at
+-- a time runs a "round" of it, under a lock that expires at `claimed_until`.
+--
+-- {x} inserts a constant or fragment of this file or common.sql, which explains the notation.
 
 -- ---- the store's status -------------------------------------------------------------------------
 
@@ -22,10 +22,12 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
         WHERE state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) AND queue IN (:queues))
 
 -- fragment: next_delayed_due
+-- `due` is NULL for ready and reserved jobs, and `due >= 0` skips those in the index.
 (SELECT MIN(due) FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
  WHERE due_state = {STATE_DELAYED} AND due >= 0)
 
 -- fragment: control_version
+-- A counter of pauses, restarts and cancel requests, or CONTROL_READ_ONLY on a read-only server.
 IF({is_read_only}, {CONTROL_READ_ONLY},
     IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
 
@@ -70,7 +72,8 @@ LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed
 {has_journal(UNHEX(listed.hex_name))}
 
 -- fragment: coordinator_columns
--- The columns that read_queue_status() in status.c reads.
+-- For read_queue_status() in status.c: the queue's position in the list, its QUEUE_* flags, when
+-- its next round is due, when the lock of a running round ends, and whether it has journal entries.
 listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 0),
 {listed_has_journal}
 
@@ -103,6 +106,7 @@ SELECT {status_columns}, {any_ready}, {coordinator_columns}
 FROM {this_worker} CROSS JOIN {coordinators};
 
 -- name: queues_poll
+-- Tells an idle worker whether there is anything to do, and how soon a delayed job is due.
 -- params: queues, queue_list
 SELECT {any_ready}, {any_needs_round}, {next_delayed_due} - {now}, {control_version};
 
@@ -131,8 +135,10 @@ ORDER BY listed.number;
 -- constant: WORK_PAGE_ROWS = 32
 
 -- name: work_page_get
--- Returns queues after :after that have work (watch.c). The first page also has those whose
--- coordinator must run within :ahead ms.
+-- Finds the queues that have work, a page at a time in order of name (watch.c). A row has the
+-- queue, the ms until the work is due, the ms for which its coordinator stays locked, and SOURCE_*.
+-- The first page, for which :after is empty, also has the queues whose coordinator must run within
+-- :ahead ms.
 -- params: after, ahead
 (SELECT queue, 0 AS due_in, 0 AS claimed_for, {SOURCE_READY}
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -168,6 +174,7 @@ WHERE {listed_has_journal};
 
 -- name: running_list_set
 -- Records the jobs that the worker has started. They count as crashed if its lease expires.
+-- `rescued` is 1 if the worker has lost jobs that way since it last renewed its lease.
 -- params: worker, running
 UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued = 0;
 
@@ -178,9 +185,11 @@ admission, journaled, tracked, dedup_ms, has_attachments, header, IF({include_bo
 OCTET_LENGTH(body)
 
 -- fragment: first_jobs_locked(state, queue, limit)
--- Locks the first jobs of a queue that no other transaction has locked. The server merges the
--- subquery into the join, but FOR UPDATE does not extend to it. The index is therefore read from a
--- snapshot (try_lock in common.sql gives the reason), and each row is locked by its primary key.
+-- Locks the first jobs of a queue, in delivery order, that no other transaction has locked.
+--
+-- A locking scan of the index is slow when entries of deleted jobs pile up, as during a backup. So
+-- the subquery, to which FOR UPDATE does not extend, scans without locks. The join then locks each
+-- job by its primary key, and checks that it is still in that state and queue.
 (SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq, queue AS chosen_queue
  FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
  WHERE state_or_worker = {state} AND {in_queue({queue})}) chosen
@@ -209,6 +218,7 @@ SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 -- fragment: mark_reserved(condition)
 -- Assigns jobs to :worker. The shared lock keeps maintenance from deleting the worker's record
 -- before the commit, which could happen if this process is suspended for a long time.
+-- `fence` counts like `deliveries`, but is never reset, so it can serve as a fencing token.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
     {increment(deliveries)}
@@ -241,12 +251,16 @@ v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 has_successor = 0 AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER}
 
 -- fragment: settle_each
--- Applies the remaining settlements one by one, and counts v_unsettled down. Each records the start
--- of a job or deletes a completed job, and writes the same journal entry as settle.c would. An
--- entry is needed if the job's `admission` flags change, which say how it counts against limits, or
--- if a `journaled` job, such as a member of a batch, completes.
+-- A part of fast_exchange, below. It applies the settlements one by one, and decrements v_unsettled
+-- for each job that it finds. ELT(i, :list) is the i-th element of a list. For each settlement:
+--
+-- 1. Lock and read the job. v_queue is NULL if the job is gone or cannot be settled here.
+-- 2. For OP_STARTED, note the start in `admission`, the flags that say how the job counts against
+--    limits (0: not at all). Any other settlement is a completion, which deletes the job.
+-- 3. Tell the coordinator through the journal, as settle.c would, if `admission` has changed or a
+--    job has completed whose end must be reported, such as a member of a batch (v_reports_end).
 BEGIN
-    DECLARE v_index, v_admission, v_new_admission, v_journaled, v_has_attachments INT DEFAULT 0;
+    DECLARE v_index, v_admission, v_new_admission, v_reports_end, v_has_attachments INT DEFAULT 0;
     DECLARE v_seq, v_nonce BIGINT;
     DECLARE v_queue, v_id, v_group VARBINARY({LANE_MAX});
     DECLARE v_header LONGBLOB;
@@ -255,14 +269,14 @@ BEGIN
     WHILE v_index < :count DO
         SET v_index = v_index + 1, v_seq = ELT(v_index, :seqs), v_nonce = ELT(v_index, :nonces);
         SELECT {journal_columns}, has_attachments
-        INTO v_queue, v_id, v_group, v_admission, v_journaled, v_header, v_has_attachments
+        INTO v_queue, v_id, v_group, v_admission, v_reports_end, v_header, v_has_attachments
         FROM jobqueue_job FORCE INDEX (PRIMARY)
         WHERE seq = v_seq AND nonce = v_nonce AND {can_settle} FOR UPDATE;
         IF v_queue IS NOT NULL THEN
             SET v_unsettled = v_unsettled - 1;
             IF ELT(v_index, :ops) = {OP_STARTED} THEN
                 SET v_new_admission = IF(v_admission, v_admission | {ADMISSION_STARTED}, 0),
-                    v_journaled = 0;
+                    v_reports_end = 0;
                 UPDATE jobqueue_job SET admission = v_new_admission WHERE seq = v_seq;
             ELSE
                 SET v_new_admission = 0;
@@ -271,14 +285,14 @@ BEGIN
                     DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
                 END IF;
             END IF;
-            IF v_journaled OR v_new_admission <> v_admission THEN
+            IF v_reports_end OR v_new_admission <> v_admission THEN
                 INSERT INTO jobqueue_journal
                 SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
                     old_admission = v_admission, new_admission = v_new_admission,
-                    event = IF(v_journaled, {JOB_EVENT_DONE}, 0),
-                    job_id = IF(v_journaled, v_id, NULL),
-                    header = IF(v_journaled, v_header, NULL),
-                    data = IF(v_journaled, ELT(v_index, :results), NULL);
+                    event = IF(v_reports_end, {JOB_EVENT_DONE}, 0),
+                    job_id = IF(v_reports_end, v_id, NULL),
+                    header = IF(v_reports_end, v_header, NULL),
+                    data = IF(v_reports_end, ELT(v_index, :results), NULL);
             END IF;
         END IF;
     END WHILE;
@@ -286,8 +300,10 @@ END;
 
 -- name: fast_exchange
 -- Returns one result set of reserved jobs per queue, and then the status, with a row for each queue
--- in :queue_list if that is given. :seqs, :nonces, :ops and :results describe :count settlements.
--- :all_plain says that there are some, and that all are completions that need no journal entry.
+-- in :queue_list if that is given.
+--
+-- The lists :seqs, :nonces, :ops and :results have an element for each of the :count settlements.
+-- :all_plain is true if :count > 0 and all are completions that need no journal entry.
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
 -- params: queue_list, seqs, nonces, count, all_plain, ops, results
 BEGIN NOT ATOMIC
@@ -323,17 +339,19 @@ BEGIN NOT ATOMIC
         IF v_unsettled > 0 THEN {settle_each}; END IF;
         IF v_unsettled > 0 THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
 
-        -- 4. Reserve jobs. The section in brackets is repeated for each queue.
+        -- 4. Reserve jobs. The section in brackets is repeated for each queue. Inside it, :queues
+        -- is that one queue, and :queue_indexes is its position in the list.
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
-                -- Two columns follow those of the job:
-                -- - whether the job fits into :max_bytes
-                -- - the index of its queue in :queues
-                -- Computing the first also appends the job to @jobqueue_seqs and adds its size to
-                -- @jobqueue_bytes. The tests `> 0` and `>= 0` are always true and only serve to
-                -- execute those assignments. The UPDATE below reserves the jobs in @jobqueue_seqs,
-                -- because repeating this query could select different jobs.
-                -- SKIP LOCKED never waits, but it needs a timeout above 0 (exchange.c).
+                -- This SELECT sends the jobs to the client. It must also remember them for the
+                -- UPDATE below, because repeating the query could select different jobs.
+                --
+                -- The IF column does that. It is 0 once :max_bytes is used up. Otherwise it is 1,
+                -- appends the job to @jobqueue_seqs, and adds its size to @jobqueue_bytes. The
+                -- tests `> 0` and `>= 0` are always true, and only wrap those assignments.
+                --
+                -- The lock timeout may be 0 for step 3. With 0, MariaDB would fail the commit if
+                -- SKIP LOCKED has skipped a row.
                 SET STATEMENT innodb_lock_wait_timeout = 1 FOR
                 SELECT {job_columns(@jobqueue_bytes < :max_bytes)},
                     IF(@jobqueue_bytes >= :max_bytes, 0,
