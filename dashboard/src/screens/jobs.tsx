@@ -7,6 +7,9 @@
 //
 // A filter by more than state and queue is a search. The server must then read the jobs one by one,
 // so the counts and the list arrive in parts.
+//
+// Two terms of a filter select among the dead jobs, and so imply a state: `reason` says why they
+// died, and `key` identifies one error.
 import { ChartLine, Inbox, SearchX } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { BreakdownColumns, describeBreakdown } from "../components/breakdown";
@@ -31,8 +34,9 @@ import { path, withQuery, type Params } from "../lib/url";
 const INTERVAL_MS = 5000;
 const BREAKDOWN_INTERVAL_MS = 15_000;
 const PAGE_SIZE = 50;
-/** How long a search keeps requesting parts of its list, and of its counts. */
+/** How long a search keeps requesting parts of its list. */
 const SEARCH_MS = 60_000;
+/** How long a search keeps requesting parts of its counts. */
 const COUNTING_MS = 10_000;
 const MIN_BREAKDOWN_JOBS = 10;
 const ALL_TAB = "";
@@ -40,6 +44,9 @@ const STATE_TABS = [ALL_TAB, ...WAITING_TABS, "running", "done", "dead", "cancel
 
 /** A search is not repeated automatically, because it reads many jobs. */
 const intervalOf = (filter: Filter, intervalMs: number) => (isSearch(filter) ? ONCE : intervalMs);
+
+const selectsState = (filter: Filter) => !!(filter.state || filter.reason || filter.key);
+const showsNewest = (filter: Filter) => !selectsState(filter) && !isSearch(filter);
 
 interface BreakdownOptions {
     /** If false, nothing is loaded. A hook cannot be called conditionally. */
@@ -50,9 +57,9 @@ interface BreakdownOptions {
 
 function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
     async function load(stopped: AbortSignal, showPartial: (total: Breakdown) => void) {
-        // The API's breakdown does not support the term `signal`.
+        // The API's breakdown cannot select jobs by the signal that they wait for.
         if (!enabled || filter.signal) return undefined;
-        // Without a search, the first request already finds enough jobs.
+        // Without a search every job matches, so one request gives a large enough sample.
         const timeLimitMs = isSearch(filter) ? COUNTING_MS : 0;
         return loadBreakdown(filter, countAll ? Infinity : timeLimitMs, stopped, showPartial);
     }
@@ -62,7 +69,30 @@ function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
     return useResource<Breakdown | undefined>(key, load, intervalMs).data;
 }
 
-/** Maps each tab to its count, given the counts by state. Retrying jobs are among the waiting. */
+/** Remembers a click on "Count all", but only for the filter that was shown at the time. */
+function useCountAll() {
+    const currentUrl = linkWith({});
+    const [clickedUrl, setClickedUrl] = useState("");
+    return { countAll: clickedUrl === currentUrl, onCountAll: () => setClickedUrl(currentUrl) };
+}
+
+/** Counts a search's matches in every state, for the tabs. Without a search, it loads nothing. */
+function useMatchesInAllStates(filter: Filter, countAll: boolean) {
+    const allStates = { ...filter, state: null, reason: null, key: null };
+    return useBreakdown(allStates, { enabled: isSearch(allStates), countAll });
+}
+
+/** Loads the breakdown of the current tab. A search on the tab "All" has it in `matches`. */
+function useTabBreakdown(filter: Filter, countAll: boolean, matches: Breakdown | undefined) {
+    const searchesAllStates = isSearch(filter) && !selectsState(filter);
+    const loaded = useBreakdown(filter, { enabled: !searchesAllStates, countAll });
+    return searchesAllStates ? matches : loaded;
+}
+
+/**
+ * Maps each tab to its count, given the counts by state. The totals leave out "retrying", because
+ * those jobs are also counted as ready, delayed or blocked.
+ */
 function countsOfTabs(states: Record<string, number | null | undefined>) {
     const sum = (...names: string[]) =>
         names.reduce((total, name) => total + (states[name] ?? 0), 0);
@@ -74,6 +104,7 @@ function countsOfTabs(states: Record<string, number | null | undefined>) {
 
 interface StateTabsProps {
     filter: Filter;
+    /** Describes the done jobs that the store still has. */
     history?: History;
     /** What a search has found in all states. */
     matches?: Breakdown;
@@ -86,9 +117,11 @@ function StateTabs({ filter, history, matches }: StateTabsProps) {
         const states = valuesOf(matches, "state").map(({ value, jobs }) => [value, jobs]);
         counts = countsOfTabs(Object.fromEntries(states));
     } else if (!isSearch(filter) && overview?.sampled_at && history) {
+        // The server counts all jobs periodically, and sets `sampled_at` once it has done so.
         counts = countsOfTabs({ ...overview.totals, done: history.jobs });
     }
 
+    /** An unfinished count is a lower bound, and is shown as "12+". */
     function format(count?: number) {
         if (matches?.complete === false) return count ? `${compact(count)}+` : undefined;
         return count === undefined ? undefined : compact(count);
@@ -116,7 +149,7 @@ interface MostCommonProps {
 }
 
 function MostCommon({ breakdown, filter, onCountAll }: MostCommonProps) {
-    // On a phone, it would push the jobs off the first screen.
+    // On a phone, an open breakdown would push the jobs off the first screen.
     const [isInitiallyOpen] = useState(() => matchMedia("(width >= 52rem)").matches);
     return (
         <details class="card most-common" open={isInitiallyOpen}>
@@ -250,25 +283,13 @@ function MatchingList(props: ListProps) {
 
 export function JobsScreen() {
     const filter = readFilter();
-    const hasState = !!(filter.state || filter.reason || filter.key);
-    const showsNewest = !hasState && !isSearch(filter);
-    const List = showsNewest ? NewestList : MatchingList;
+    const List = showsNewest(filter) ? NewestList : MatchingList;
 
-    // "Count all" applies only to the filter for which it was clicked.
-    const currentUrl = linkWith({});
-    const [countAllUrl, setCountAllUrl] = useState("");
-    const countAll = countAllUrl === currentUrl;
-
-    // During a search, the tabs need the matches in every state.
-    const allStates = { ...filter, state: null, reason: null, key: null };
-    const matches = useBreakdown(allStates, { enabled: isSearch(allStates), countAll });
-
-    // The breakdown describes the current tab, so a search on the tab "All" reuses those matches.
-    // Without a filter it describes the waiting jobs, to show what fills the queues.
-    const reusesMatches = !hasState && isSearch(filter);
-    const breakdownFilter = showsNewest ? { ...filter, state: "waiting" } : filter;
-    const tabBreakdown = useBreakdown(breakdownFilter, { enabled: !reusesMatches, countAll });
-    const breakdown = reusesMatches ? matches : tabBreakdown;
+    const { countAll, onCountAll } = useCountAll();
+    const matches = useMatchesInAllStates(filter, countAll);
+    // Without a filter, the breakdown describes the waiting jobs, to show what fills the queues.
+    const breakdownFilter = showsNewest(filter) ? { ...filter, state: "waiting" } : filter;
+    const breakdown = useTabBreakdown(breakdownFilter, countAll, matches);
 
     const history = useHistory(filter.queue);
     const queues = breakdown ? valuesOf(breakdown, "queue").map(({ value }) => value) : [];
@@ -289,7 +310,7 @@ export function JobsScreen() {
                 <MostCommon
                     breakdown={breakdown}
                     filter={breakdownFilter}
-                    onCountAll={() => setCountAllUrl(currentUrl)}
+                    onCountAll={onCountAll}
                 />
             )}
             <List filter={filter} queues={queues} />

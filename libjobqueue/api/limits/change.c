@@ -10,6 +10,9 @@
  *
  * A job is "admitted" when its limits let it become ready. A new limit revokes the admissions of
  * jobs that are still ready, so that it also applies to them.
+ *
+ * A transaction (jobq__txn) remembers its first error and is then not committed, so the functions
+ * that take one need not check each call. store_change shows the sequence of a change.
  */
 #include "api/limits/change.h"
 
@@ -43,6 +46,26 @@ typedef struct {
     bool has_more_admissions; /* output: more admissions may remain to be revoked */
 } rule_change;
 
+static bool is_removal(const rule_change *change)
+{
+    return jobq__rule_is_empty(&change->item.rule);
+}
+
+static bool is_queue_limit(const rule_change *change)
+{
+    return change->item.kind == JOBQ__BY_GROUP && !change->item.subject.p;
+}
+
+static bool is_single_group_limit(const rule_change *change)
+{
+    return change->item.kind == JOBQ__BY_GROUP && change->item.subject.p && !change->is_pause;
+}
+
+static bool is_pause(const jobq__rule *rule)
+{
+    return rule->paused_until_ms > 0;
+}
+
 static bool is_prefix(jobq_slice group)
 {
     return group.n > 0 && ((const char *)group.p)[group.n - 1] == '*';
@@ -52,10 +75,11 @@ static bool is_prefix(jobq_slice group)
 
 static int check_group(jobq_slice group)
 {
-    const size_t n = group.n - is_prefix(group);
+    const size_t name_size = is_prefix(group) ? group.n - 1 : group.n;
+    const bool is_all_groups = is_prefix(group) && name_size == 0;
     char printable[JOBQ_GROUP_MAX + 16];
 
-    if (!group.p || (is_prefix(group) && n == 0) || jobq__check_group(group.p, n) == 0)
+    if (!group.p || is_all_groups || jobq__check_group(group.p, name_size) == 0)
         return 0;
     jobq__str_one_line(printable, sizeof(printable), group.p, group.n);
     return jobq__error_invalid("group",
@@ -84,12 +108,12 @@ static const char *subject_of(jobq_selector jobs)
 
 /* Validates the queue's name and the selector, and sets out->kind and out->subject. An empty
  * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. */
-static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__shared_rule *out)
+static int read_selector(const char *queue, size_t n, jobq_selector jobs, jobq__shared_rule *out)
 {
     jobq__error_clear();
-    if (!name)
+    if (!queue)
         return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
-    if (jobq__check_queue(name, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
+    if (jobq__check_queue(queue, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
         (jobs.name && jobq__check_name(jobs.name, strlen(jobs.name)) < 0) ||
         (jobs.arg && jobq__check_argument_selector(jobs.arg) < 0))
         return JOBQ_EINVAL;
@@ -103,7 +127,7 @@ static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__s
     out->subject = jobq__slice_text(subject_of(jobs));
     if (jobs.group && is_prefix(out->subject)) {
         out->kind = JOBQ__BY_PREFIX;
-        out->subject.n--;
+        out->subject.n--; /* a prefix is stored without its "*" */
     }
     return 0;
 }
@@ -143,7 +167,7 @@ static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
                        .per_ms = settings->rate ? settings->per_ms : 0,
                        .weight = jobq__conf_is_set(options, weight) ? settings->weight : 0};
 
-    /* An explicit false matters only for a group, where it overrides a shorter prefix. */
+    /* An explicit false is stored only for groups. It exempts "tenant-7" from an ordered "*". */
     if (settings->ordered || (group && jobq__conf_is_set(options, ordered)))
         rule.ordered = settings->ordered ? JOBQ__ORDERED_YES : JOBQ__ORDERED_NO;
     return rule;
@@ -155,7 +179,7 @@ static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
  * before limits, then by kind, then by subject. */
 static int compare_with_change(const jobq__shared_rule *item, const rule_change *change)
 {
-    if ((item->rule.paused_until_ms > 0) != change->is_pause)
+    if (is_pause(&item->rule) != change->is_pause)
         return change->is_pause ? 1 : -1;
     if (item->kind != change->item.kind)
         return item->kind < change->item.kind ? -1 : 1;
@@ -168,15 +192,15 @@ static bool is_same_limit(const jobq__rule *a, const jobq__rule *b)
            a->weight == b->weight && a->ordered == b->ordered;
 }
 
-/* Returns the rule that replaces `old`, which is empty if there was none. A limit that is only
- * repeated keeps its attribution, so that nothing is written. */
+/* Returns the rule that replaces `old`, which is empty if there was none. If the same limit is set
+ * again without a new note, this returns `old` itself, so that nothing is written. */
 static jobq__rule make_rule(jobq__txn *txn, const rule_change *change, jobq__rule old)
 {
     const jobq_slice note = jobq__slice_text(change->attribution.note);
     const jobq_slice old_note = jobq__slice_text(jobq__attribution_decode(old.attribution).note);
     jobq__rule rule = change->item.rule;
 
-    if (jobq__rule_is_empty(&rule))
+    if (is_removal(change))
         return rule;
     if (!change->is_pause && is_same_limit(&rule, &old) &&
         (!note.p || jobq__slice_equal(note, old_note)))
@@ -195,45 +219,72 @@ static int max_rules(const rule_change *change)
     return change->is_pause ? JOBQ__MAX_PAUSES : JOBQ__MAX_SHARED_LIMITS;
 }
 
-/* Removes the subject's old rule from the sorted array, and inserts the new one unless it is empty.
- * A throttle never shortens a pause. */
-static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
+/* Returns 0 if the queue may have one more pause or limit, whichever the change adds. */
+static int check_room(const jobq__txn *txn, const jobq__shared_rules *rules,
+                      const rule_change *change)
 {
     const int max = max_rules(change);
-    jobq__shared_rule *at = rules->items, *end = at + rules->count, item = change->item;
-    jobq__rule old = {0};
     int same_type_count = 0;
 
-    while (at < end && compare_with_change(at, change) < 0)
-        at++;
-    if (at < end && compare_with_change(at, change) == 0) {
-        if (change->is_throttle && at->rule.paused_until_ms > txn->now_ms + change->ttl_ms)
-            return 0;
-        old = at->rule;
-        end--;
-        memmove(at, at + 1, (size_t)(end - at) * sizeof(*at));
-        rules->count--;
-    }
-    if (jobq__rule_is_empty(&item.rule))
-        return 0;
-
     for (size_t i = 0; i < rules->count; i++)
-        same_type_count += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
+        if (is_pause(&rules->items[i].rule) == change->is_pause)
+            same_type_count++;
     if (same_type_count >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
         return jobq__error_invalid(
             "group", "queue \"%.*s\" already has the maximum of %d %s", (int)txn->queue.n,
             (const char *)txn->queue.p, max,
             change->is_pause ? "pauses" : "limits with a prefix, job name, tag or argument");
-    memmove(at + 1, at, (size_t)(end - at) * sizeof(*at));
-    item.rule = make_rule(txn, change, old);
-    *at = item;
-    rules->count++;
     return 0;
 }
 
-static void change_shared_rules(jobq__txn *txn, const rule_change *change, bool is_queue_limit)
+static void remove_rule_at(jobq__shared_rules *rules, size_t index)
 {
-    const bool removes_queue_limit = is_queue_limit && jobq__rule_is_empty(&change->item.rule);
+    jobq__shared_rule *at = &rules->items[index];
+
+    rules->count--;
+    memmove(at, at + 1, (rules->count - index) * sizeof(*at));
+}
+
+static void insert_rule_at(jobq__shared_rules *rules, size_t index, jobq__shared_rule item)
+{
+    jobq__shared_rule *at = &rules->items[index];
+
+    memmove(at + 1, at, (rules->count - index) * sizeof(*at));
+    *at = item;
+    rules->count++;
+}
+
+/* Removes the subject's old rule from the sorted array, and inserts the new one if there is one. */
+static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
+{
+    jobq__shared_rule item = change->item;
+    jobq__rule old = {0};
+    size_t index = 0;
+    int rc;
+
+    while (index < rules->count && compare_with_change(&rules->items[index], change) < 0)
+        index++;
+    if (index < rules->count && compare_with_change(&rules->items[index], change) == 0) {
+        old = rules->items[index].rule;
+        if (change->is_throttle && old.paused_until_ms > txn->now_ms + change->ttl_ms)
+            return; /* a throttle never shortens a pause */
+        remove_rule_at(rules, index);
+    }
+    if (is_removal(change))
+        return;
+
+    rc = check_room(txn, rules, change);
+    if (rc < 0) {
+        jobq__txn_fail(txn, rc);
+        return;
+    }
+    item.rule = make_rule(txn, change, old);
+    insert_rule_at(rules, index, item);
+}
+
+static void change_shared_rules(jobq__txn *txn, const rule_change *change)
+{
+    const bool removes_queue_limit = is_queue_limit(change) && is_removal(change);
     jobq__shared_rules rules;
 
     /* Replacing one part of an unreadable record would silently remove the other limits in it. Only
@@ -244,11 +295,21 @@ static void change_shared_rules(jobq__txn *txn, const rule_change *change, bool 
                                             "record " JOBQ__IS_UNREADABLE "; upgrade, or remove "
                                             "the queue's limit and set all limits again",
                                             (int)txn->queue.n, (const char *)txn->queue.p));
-    else if (is_queue_limit)
+    else if (is_queue_limit(change))
         rules.queue = make_rule(txn, change, rules.queue);
     else
-        jobq__txn_fail(txn, replace_rule(txn, &rules, change));
+        replace_rule(txn, &rules, change);
     jobq__shared_rules_save(txn, &rules);
+}
+
+static void change_single_group_limit(jobq__txn *txn, const rule_change *change)
+{
+    const jobq_slice group = change->item.subject;
+    jobq__rule old, rule;
+
+    jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &old);
+    rule = make_rule(txn, change, old);
+    jobq__group_rule_save(txn, group, &rule);
 }
 
 static void revoke_admissions(jobq__txn *txn, void *user_data)
@@ -258,49 +319,52 @@ static void revoke_admissions(jobq__txn *txn, void *user_data)
     change->has_more_admissions = jobq__limits_revoke_admissions(txn, &change->item);
 }
 
-/* Adds the writes for a rule_change (`user_data`) to the transaction, and sets its outputs. */
-static void change_rule(jobq__txn *txn, void *user_data)
+/* Adds the writes for the change to the transaction, and sets the change's outputs. */
+static void add_writes(jobq__txn *txn, rule_change *change, bool revokes_admissions)
 {
-    rule_change *change = user_data;
-    /* This is "" for a job name, tag or argument, and NULL for the whole queue. */
-    const jobq_slice group = jobq__rule_group(txn, &change->item);
-    const bool is_queue_limit = !group.p;
-    const bool is_trial = !txn->commit.claim; /* see store_change */
+    /* The affected groups, such as "tenant-7" or "tenant-*". Other subjects give an empty slice. */
+    const jobq_slice groups = jobq__rule_group(txn, &change->item);
 
-    if (is_queue_limit || change->item.kind != JOBQ__BY_GROUP || change->is_pause) {
-        change_shared_rules(txn, change, is_queue_limit);
-    } else {
-        jobq__rule rule;
+    if (is_single_group_limit(change))
+        change_single_group_limit(txn, change);
+    else
+        change_shared_rules(txn, change);
+    /* Removing a rule is also how an operator resets its usage counters if they are damaged. */
+    if (is_removal(change))
+        jobq__state_reset_if_unreadable(txn, groups);
 
-        jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &rule);
-        rule = make_rule(txn, change, rule);
-        jobq__group_rule_save(txn, group, &rule);
-    }
-    if (jobq__rule_is_empty(&change->item.rule))
-        /* Removing a rule is also the way to reset damaged usage counters. */
-        jobq__state_reset_if_unreadable(txn, group);
     change->changed = txn->commit.write_count > 0;
     if (!change->changed)
         return;
-    if (!is_trial && !change->is_pause && !jobq__rule_is_empty(&change->item.rule))
+    if (revokes_admissions)
         revoke_admissions(txn, change);
-    jobq__limits_announce_change(txn, group);
-    /* If the old rule was unreadable, workers have postponed the events that needed it. */
+    /* Make workers apply the change to the waiting jobs. If the old rule was unreadable, they have
+     * also set work aside, which may succeed now. */
+    jobq__limits_announce_change(txn, groups);
     jobq__aside_retry_now(txn);
+}
+
+/* A callback for jobq__txn_run, which locks the queue before the call and commits after it. */
+static void change_rule(jobq__txn *txn, void *user_data)
+{
+    rule_change *change = user_data;
+    const bool sets_limit = !change->is_pause && !is_removal(change);
+
+    add_writes(txn, change, /* revokes_admissions */ sets_limit);
 }
 
 /* Applies a change to the queue `name`. Returns 0 or an error code.
  *
  * Applications set their limits at every start or even in every request. A trial run that is never
  * committed therefore finds out whether there is anything to write, without taking the queue's
- * "claim", the lock that workers need in order to admit jobs. */
+ * lock, which workers need in order to admit jobs. */
 static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
 {
     jobq__txn trial;
     int rc;
 
     jobq__txn_init(&trial, queue->store, name);
-    change_rule(&trial, change);
+    add_writes(&trial, change, /* revokes_admissions */ false);
     rc = trial.error;
     jobq__txn_free(&trial);
     if (rc == 0 && change->changed)
@@ -348,6 +412,7 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
 
     change.is_pause = true;
     change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* make_rule applies ttl_ms */
+    /* The index tells which queues may have pauses, so that they can be listed. */
     rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
     return rc < 0 ? rc : jobq__txn_run(store, queue, change_rule, &change);
 }
@@ -388,44 +453,55 @@ static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice g
 
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    const char *subject = subject_of(jobs);
     rule_change change = {.is_pause = true};
     int rc;
 
     rc = read_selector(name, n, jobs, &change.item);
     rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
-    if (rc == 0 && change.changed && jobs.group)
-        return check_groups_resumed(queue, jobq__slice(name, n), change.item.subject);
-    if (rc < 0 || change.changed)
+    if (rc < 0)
         return rc;
-    return jobq__error_set(JOBQ_ENOTFOUND, "cannot resume \"%s\": queue \"%.*s\" has no such pause",
-                           subject, (int)n, name);
+    if (!change.changed)
+        return jobq__error_set(JOBQ_ENOTFOUND,
+                               "cannot resume \"%s\": queue \"%.*s\" has no such pause",
+                               subject_of(jobs), (int)n, name);
+    return jobs.group ? check_groups_resumed(queue, jobq__slice(name, n), change.item.subject) : 0;
 }
 
-/* Pauses the job's group, or all jobs of its name if the application gave it no group. Store errors
- * are ignored: the caller releases the job with the same delay, so at least that job waits. */
-int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
+/* Pauses the job's group, or all jobs of its name if the application gave it no group. */
+static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_ms)
 {
     const rule_change change = {
         .is_throttle = true, .ttl_ms = delay_ms, .attribution.set_by = "a job's throttle()"};
+    jobq_selector jobs = {.name = job->name.p};
+    char group[JOBQ_GROUP_MAX + 1];
+    const int rc = jobq__store_find(store, job->queue, jobq__slice_text(job->id), &job->scratch);
+    const jobq_record *stored = job->scratch.first;
+
+    if (rc < 0)
+        return rc;
+    /* Limits may have given the stored job an internal group, or added a suffix to its own. Use
+     * only the name that the application gave. */
+    if (rc == 0 && jobq__group_is_visible(stored->group)) {
+        const jobq_slice name = jobq__lane_group(stored->group);
+
+        jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);
+        jobs = (jobq_selector){.group = group};
+    }
+    return store_pause(store, job->queue, jobs, change);
+}
+
+/* Store errors are ignored: the caller releases the job with the same delay, so at least that job
+ * waits. */
+int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
+{
     jobq__job_store_access access = {0};
 
     if (!job || delay_ms < 0 || delay_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("delay", "throttling needs a job and 0 to 315619200 seconds");
     job->is_throttled = true;
     if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
-        jobq_selector jobs = {.name = job->name.p};
-        char group[JOBQ_GROUP_MAX + 1];
-        int rc =
-            jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
+        const int rc = pause_similar_jobs(access.store, job, delay_ms);
 
-        if (rc == 0 && jobq__group_is_visible(job->scratch.first->group)) {
-            const jobq_slice name = jobq__lane_group(job->scratch.first->group);
-
-            jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);
-            jobs = (jobq_selector){.group = group};
-        }
-        rc = rc < 0 ? rc : store_pause(access.store, job->queue, jobs, change);
         jobq__job_release_store(job, &access, /* for_done */ false, rc);
     }
     jobq__error_clear();

@@ -9,7 +9,9 @@
  *
  * A step's stored record is not enough: it stays as it is when the job dies or is undone, and a
  * running step may have none. This file therefore combines the records with the state of the job
- * (list->batch.first) and with its worker's last heartbeat.
+ * and with its worker's last heartbeat.
+ *
+ * A job's runs are numbered from 1, and `fence` is the number of the current or last run.
  */
 #include <jobqueue/sys/step_summary.h>
 #include <stdlib.h>
@@ -26,11 +28,24 @@ typedef struct {
     jobq_workers *workers;
 } owned_summary;
 
-/* Whether the job has stored a step or undo, as `key_kind` says, with this name and occurrence. */
-static bool has_record(const jobq__undos *undos, char key_kind, const jobq_step_info *info)
+static const jobq_record *job_of(const jobq__step_list *list)
 {
-    const jobq_slice record = jobq__step_attachment_find(undos->items, undos->item_count, key_kind,
-                                                         info->name, info->occurrence);
+    return list->batch.first;
+}
+
+/* Besides the steps, the list has the signals that were sent to the job and that no step has
+ * received yet. */
+static bool is_unused_signal(const jobq_step_info *info)
+{
+    return info->kind == JOBQ_STEP_KIND_SIGNAL;
+}
+
+/* Whether the job has stored a step or undo, as `key_kind` says, with this name and occurrence. */
+static bool has_record(const jobq__step_list *list, char key_kind, const jobq_step_info *info)
+{
+    /* undos.items has all of the job's records, including those of its steps. */
+    const jobq_slice record = jobq__step_attachment_find(list->undos.items, list->undos.item_count,
+                                                         key_kind, info->name, info->occurrence);
 
     return record.p != NULL;
 }
@@ -49,28 +64,37 @@ static const char *make_title(jobq__step_list *list, const char *name, int64_t o
 
 /* ---- undos ----------------------------------------------------------------------------------- */
 
+static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
+{
+    if (undos->has_unfinished) /* an undo has started, but has not succeeded */
+        return JOBQ_UNDO_STATE_FAILED;
+    if (undos->pending > 0)
+        return undos->is_requested ? JOBQ_UNDO_STATE_FAILED : JOBQ_UNDO_STATE_PENDING;
+    return undos->is_requested && undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
+}
+
+/* Returns the number of the last run before an operator retried the job, or 0. Such a retry resets
+ * `deliveries` but not `fence`, so a job in run 7 with 2 deliveries was retried after run 5. */
+static int64_t last_run_before_retry(const jobq_record *job)
+{
+    return job->fence - job->counters.deliveries;
+}
+
 static jobq_undo_state undo_state_of(const jobq__step_list *list)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = job_of(list);
     const jobq__undos *undos = &list->undos;
 
     if (job->state == JOBQ_DONE)
         return JOBQ_UNDO_STATE_NONE;
-    if (job->state == JOBQ_DEAD && undos->has_unfinished)
-        return JOBQ_UNDO_STATE_FAILED;
+    if (job->state == JOBQ_DEAD)
+        return undo_state_of_dead_job(undos);
     if (!undos->is_requested)
         return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
-    if (job->state != JOBQ_DEAD) {
-        /* The request may be left over from before a manual retry. The fence counts all deliveries,
-         * and the counter only those since that retry, so their difference dates the retry. */
-        const int64_t fence_at_retry = job->fence - job->counters.deliveries;
-
-        return jobq__undos_are_in_progress(undos, fence_at_retry) ? JOBQ_UNDO_STATE_UNDOING
-                                                                  : JOBQ_UNDO_STATE_NONE;
-    }
-    if (undos->pending > 0)
-        return JOBQ_UNDO_STATE_FAILED;
-    return undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
+    if (jobq__undos_are_in_progress(undos, last_run_before_retry(job)))
+        return JOBQ_UNDO_STATE_UNDOING;
+    /* The job was undone completely and then retried. The old request no longer applies. */
+    return JOBQ_UNDO_STATE_NONE;
 }
 
 static int compare_newest_first(const void *left, const void *right)
@@ -86,6 +110,7 @@ static int compare_newest_first(const void *left, const void *right)
 static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
 {
     const jobq__undos *undos = &list->undos;
+    /* The extra element lets the loop decode a record before it knows whether to keep it. */
     jobq__stored_step *pending =
         jobq_batch_alloc(&list->batch, (undos->pending + 1) * sizeof(*pending));
     size_t count = 0;
@@ -108,19 +133,21 @@ static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
 
 /* Marks the steps from which a dead job can be retried, going backwards from the last one.
  *
- * Such a retry discards all later steps. It must not discard a step that has pushed child jobs (it
- * has a flow_id) and has an undo, because the children would be pushed twice. The search ends at
- * such a step, and a retry from the very beginning ("fresh") is allowed only if there is none. */
-static void add_allowed_retries(jobq_step_summary *summary, const jobq__undos *undos)
+ * A retry from a step discards all later steps, and the step itself if it has succeeded. Suppose
+ * that the steps are A, B and C, and that B has pushed child jobs and has an undo. Discarding B
+ * would push the children a second time. A retry is then offered from C, and from B unless B has
+ * succeeded, but neither from A nor from the very beginning ("fresh"). */
+static void add_allowed_retries(jobq_step_summary *summary, const jobq__step_list *list)
 {
     for (size_t i = summary->count; i-- > 0;) {
         const jobq_step_info *info = &summary->steps[i].info;
+        const bool has_children = info->flow_id != NULL;
 
-        if (info->flow_id && has_record(undos, JOBQ__KEY_UNDO, info)) {
+        if (has_children && has_record(list, JOBQ__KEY_UNDO, info)) {
             summary->steps[i].can_retry_from = info->step.state != JOBQ_STEP_DONE;
             return;
         }
-        summary->steps[i].can_retry_from = info->kind != JOBQ_STEP_KIND_SIGNAL;
+        summary->steps[i].can_retry_from = !is_unused_signal(info);
     }
     summary->can_retry_fresh = true;
 }
@@ -143,8 +170,7 @@ static jobq_running_step find_step_in_heartbeat(const jobq_workers *workers, con
 /* Adds the running step that the worker's last heartbeat names, unless it has been stored since. */
 static void add_step_from_heartbeat(owned_summary *owned)
 {
-    const jobq__undos *undos = &owned->list.undos;
-    const jobq_running_step step = find_step_in_heartbeat(owned->workers, owned->list.batch.first);
+    const jobq_running_step step = find_step_in_heartbeat(owned->workers, job_of(&owned->list));
     jobq_step_info info = {.name = step.name,
                            .occurrence = step.occurrence,
                            .kind = JOBQ_STEP_KIND_FUNCTION,
@@ -152,8 +178,9 @@ static void add_step_from_heartbeat(owned_summary *owned)
                            .started_at_ms = step.started_at_ms};
 
     if (!step.name || strlen(step.name) > JOBQ__STEP_NAME_MAX ||
-        has_record(undos, JOBQ__KEY_STEP, &info))
+        has_record(&owned->list, JOBQ__KEY_STEP, &info))
         return;
+    /* Like a stored step, it shows its idempotency key and whether it has a pending undo. */
     jobq__step_list_add_undo_and_key(&owned->list, &info);
     owned->summary.steps[owned->summary.count++].info = info;
 }
@@ -163,41 +190,58 @@ static void add_step_from_heartbeat(owned_summary *owned)
 /* For a step without an outcome: whether the job is in it now or will return to it. */
 static bool is_current(const jobq__step_list *list, const jobq_step_info *info)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = job_of(list);
 
     if (job->state == JOBQ_DEAD || job->state == JOBQ_DONE)
         return false;
     if (!list->undos.is_requested || info->kind == JOBQ_STEP_KIND_UNDO)
         return true;
-    /* The run during which the job was cancelled may still be in its step. */
+    /* Once the undos are requested, later runs do not continue an ordinary step. But if the job was
+     * cancelled while it was running, that same run may still be executing the step. */
     return job->state == JOBQ_RESERVED && job->fence == list->undos.request.fence;
 }
 
 static const char *status_of(const jobq__step_list *list, const jobq_step_info *info)
 {
-    const bool is_reserved = list->batch.first->state == JOBQ_RESERVED;
+    const bool is_reserved = job_of(list)->state == JOBQ_RESERVED;
+    const bool has_outcome =
+        info->step.state != JOBQ_STEP_RUNNING && info->step.state != JOBQ_STEP_SUSPENDED;
+    const bool runs_code =
+        info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_UNDO;
 
-    if (info->kind == JOBQ_STEP_KIND_SIGNAL)
+    if (is_unused_signal(info))
         return "unused";
-    if (info->step.state != JOBQ_STEP_RUNNING && info->step.state != JOBQ_STEP_SUSPENDED)
+    if (has_outcome)
         return jobq_step_state_name(info->step.state);
     if (!is_current(list, info))
         return "unfinished";
-    if (info->kind != JOBQ_STEP_KIND_FUNCTION && info->kind != JOBQ_STEP_KIND_UNDO)
-        return "waiting";
+    if (!runs_code)
+        return "waiting"; /* for a time, a signal or child jobs */
     if (info->due_at_ms > 0)
         return "retrying";
     return is_reserved ? "running" : "unfinished";
 }
 
+/* Returns when a step last started or ended, or 0. */
+static int64_t last_activity_ms(const jobq_step_summary *summary)
+{
+    int64_t last_ms = 0;
+
+    for (size_t i = 0; i < summary->count; i++) {
+        const jobq_step_info *info = &summary->steps[i].info;
+        const int64_t at_ms = info->ended_at_ms ? info->ended_at_ms : info->started_at_ms;
+
+        if (!is_unused_signal(info) && at_ms > last_ms)
+            last_ms = at_ms;
+    }
+    return last_ms;
+}
+
 /* Sets each step's title and status, and the summary's running and waiting steps. */
 static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
 {
-    int64_t last_stored_ms = 0;
-
     for (jobq_step_entry *step = summary->steps; step < summary->steps + summary->count; step++) {
         const jobq_step_info *info = &step->info;
-        const int64_t stored_ms = info->ended_at_ms ? info->ended_at_ms : info->started_at_ms;
 
         step->title = make_title(list, info->name, info->occurrence);
         if (!step->title)
@@ -209,12 +253,10 @@ static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
          * which leaves its record unfinished. */
         if (strcmp(step->status, "waiting") == 0)
             summary->waiting = step;
-        if (info->kind != JOBQ_STEP_KIND_SIGNAL && stored_ms > last_stored_ms)
-            last_stored_ms = stored_ms;
     }
-    if (list->batch.first->state == JOBQ_RESERVED)
+    if (job_of(list)->state == JOBQ_RESERVED)
         summary->running_since_ms =
-            summary->running ? summary->running->info.started_at_ms : last_stored_ms;
+            summary->running ? summary->running->info.started_at_ms : last_activity_ms(summary);
     return 0;
 }
 
@@ -224,7 +266,7 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
 {
     jobq_step_summary *summary = &owned->summary;
     jobq__step_list *list = &owned->list;
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = job_of(list);
     int rc;
 
     if (job->state == JOBQ_RESERVED) {
@@ -248,7 +290,7 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
     }
     if (job->state == JOBQ_DEAD && (summary->undo_state == JOBQ_UNDO_STATE_NONE ||
                                     summary->undo_state == JOBQ_UNDO_STATE_PENDING))
-        add_allowed_retries(summary, &list->undos);
+        add_allowed_retries(summary, list);
     return describe_steps(summary, list);
 }
 

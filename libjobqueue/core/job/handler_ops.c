@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations that a running handler can use: progress, results, fenced statements (which the store
- * executes only while the job is still reserved), the statement that completes the job in the
- * application's own transaction, and the fingerprint (a hash of the job's content). The worker or
- * reservation that owns the job provides store access through jobq__job_ops.
+ * Operations that a running handler can use on its job:
+ *
+ * - report progress, and set a result;
+ * - execute a "fenced" statement, which the store runs only while the job is still reserved;
+ * - get the "done statement", SQL that completes the job in the application's own transaction;
+ * - get the fingerprint, a hash of the job's content.
+ *
+ * A job's owner is the worker, or the client that has reserved it manually. The owner provides
+ * access to the store through the callbacks in job->ops.
  */
 #include <jobqueue/sys/worker.h>
 #include <stdio.h>
@@ -68,6 +73,8 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
 
 /* ---- the result ------------------------------------------------------------------------------ */
 
+/* Whether the job's result will be stored, because the job is retained when it is done or belongs
+ * to a flow (a chain, batch or graph). */
 bool jobq_job_is_kept(const jobq_job *job)
 {
     return job && job->ops && (job->policy.keep_done_ms > 0 || job->policy.in_flow) &&
@@ -123,10 +130,11 @@ void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
                    jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, message));
 }
 
-void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
+static jobq__stored_result collect_progress_and_result(const jobq_job *job, bool with_result)
 {
     jobq__stored_result stored = {
         .has_percent = job->has_percent, .percent = job->percent, .format = job->result_format};
+    /* An empty string needs a pointer, because NULL would mean that there is no value. */
     const jobq_slice result = jobq__slice(job->result.n ? job->result.p : "", job->result.n);
 
     if (job->has_note)
@@ -135,17 +143,32 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
         stored.body = result;
     if (with_result && job->has_result_error)
         stored.error = result;
-    /* A flow (a chain, batch or graph) keeps the result after the job is deleted, and so also needs
-     * the job's name, arguments and run time. */
+    return stored;
+}
+
+static int64_t run_time_ms(const jobq_job *job)
+{
+    const int64_t start_ms = job->started_mono_ms ? job->started_mono_ms : job->delivered_mono_ms;
+
+    return jobq__clock_mono_ms() - start_ms;
+}
+
+/* Encodes the job's progress into `out`. `with_result` adds the result, at the end of the job. */
+void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
+{
+    jobq__stored_result stored = collect_progress_and_result(job, with_result);
+    const bool has_content = stored.has_percent || stored.body.p || stored.error.p;
+
+    /* A flow still shows a finished job after the job is deleted. jobq__job_describe therefore
+     * encodes the job's name and arguments together with the result. */
     if (with_result && job->policy.in_flow) {
-        stored.run_ms = jobq__clock_mono_ms() -
-                        (job->started_mono_ms ? job->started_mono_ms : job->delivered_mono_ms);
+        stored.run_ms = run_time_ms(job);
         jobq__job_describe(out, job, stored);
         return;
     }
     jobq__buf_reset(out);
     /* A job in a flow stores even an empty result, so that the flow can tell it from a lost one. */
-    if (stored.has_percent || stored.body.p || stored.error.p || job->policy.in_flow)
+    if (has_content || job->policy.in_flow)
         jobq__stored_result_write(out, &stored);
 }
 
@@ -160,6 +183,8 @@ int jobq__job_check_uninterrupted(const jobq_job *job)
         "job \"%s\" has timed out or was stopped and cannot start a statement or step", job->id);
 }
 
+/* Borrows a connection to the store from the job's owner. This also empties job->scratch, the
+ * memory for what the operation returns, so the values of the previous operation become invalid. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = check_reserved(job);
@@ -244,20 +269,21 @@ int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
 
 /* Builds the settlement (store write) that completes the job, including its progress and result.
  * Allocates from job->scratch. */
-static void build_done_settlement(jobq_job *job, jobq_settlement *s)
+static void build_done_settlement(jobq_job *job, jobq_settlement *settlement)
 {
     const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
     jobq__disposition disposition;
     jobq__buf buf = {0};
 
+    /* The function that decides on retries also decides what is kept of a done job. */
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), /* random */ 0,
                        &disposition);
-    jobq__job_settlement(job, &disposition, s);
+    jobq__job_settlement(job, &disposition, settlement);
     if (!job->has_progress_or_result || !disposition.has_result)
         return;
     jobq__job_encode_result(job, /* with_result */ true, &buf);
     if (buf.n)
-        s->stored_result = jobq_batch_copy(&job->scratch, buf.p, buf.n);
+        settlement->stored_result = jobq_batch_copy(&job->scratch, buf.p, buf.n);
     jobq__buf_free(&buf);
 }
 
@@ -265,14 +291,41 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
  * completed as usual when the handler returns. */
 static const jobq_statement no_op_statement = {.text = {"SELECT 1", sizeof("SELECT 1") - 1}};
 
-/* Builds the SQL that completes the job inside the application's transaction. */
+static bool is_memory_store(jobq__store *store)
+{
+    /* Every other store is shared between processes. */
+    return !(jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED);
+}
+
+/* Gets the done statement from the driver, and rewrites its placeholders in the style that the
+ * application's database client expects. The statement is allocated from job->scratch. */
+static int build_done_sql(jobq_job *job, const jobq__job_store_access *access, int placeholders,
+                          const jobq_statement **statement_out)
+{
+    jobq_settlement settlement;
+    jobq_tx_params params = {.done = &settlement, .worker = access->worker, .out = &job->scratch};
+    const jobq_statement *statement;
+    int rc;
+
+    build_done_settlement(job, &settlement);
+    rc = jobq__store_tx_statement(access->store, &params);
+    if (rc < 0)
+        return rc;
+    rc = jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement);
+    if (rc < 0)
+        return rc;
+
+    statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
+    if (!statement)
+        return jobq__error_nomem();
+    *statement_out = statement;
+    return 0;
+}
+
 static int build_done_statement(jobq_job *job, int placeholders,
                                 const jobq_statement **statement_out)
 {
     jobq__job_store_access access = {0};
-    jobq_settlement s;
-    jobq_tx_params params = {.done = &s};
-    const jobq_statement *statement = NULL;
     int rc;
 
     if (job && job->suspended)
@@ -284,28 +337,15 @@ static int build_done_statement(jobq_job *job, int placeholders,
     rc = jobq__job_acquire_store(job, &access);
     if (rc < 0)
         return rc;
-    if (!(jobq__store_driver(access.store)->features & JOBQ_FEATURE_SHARED)) {
-        /* Only the memory store is not shared between processes. */
+
+    if (is_memory_store(access.store)) {
         *statement_out = &no_op_statement;
         return jobq__job_release_store(job, &access, /* for_done */ false, 0);
     }
-    params.worker = access.worker;
-    params.out = &job->scratch;
-    build_done_settlement(job, &s);
-    rc = jobq__store_tx_statement(access.store, &params);
-    if (rc >= 0)
-        rc = jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement);
-    if (rc == 0)
-        statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
-    if (statement)
-        *statement_out = statement;
-    else if (rc >= 0)
-        rc = jobq__error_nomem();
+    rc = build_done_sql(job, &access, placeholders, statement_out);
     return jobq__job_release_store(job, &access, /* for_done */ true, rc);
 }
 
-/* The statement includes the job's result, which is then cleared from the job. If the caller rolls
- * its transaction back, a later settlement therefore does not store that result. */
 int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
     int rc;
@@ -314,7 +354,12 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
     if (!statement_out)
         return jobq__error_set(JOBQ_EINVAL, "statement_out must not be NULL");
     rc = build_done_statement(job, placeholders, statement_out);
-    if (job && (rc < 0 || *statement_out != &no_op_statement))
+    if (rc >= 0 && *statement_out == &no_op_statement)
+        return rc; /* the result is stored when the handler returns */
+
+    /* Only the statement may store the result. If the job kept it, the worker could store it even
+     * though the application has rolled back the transaction that produced it. */
+    if (job)
         job->has_result = job->has_result_error = false;
     return rc;
 }
@@ -328,8 +373,11 @@ const char *jobq_job_fingerprint(jobq_job *job)
     char version[16];
     jobq__sha256 h;
 
-    if (!job || job->fingerprint[0])
-        return job ? job->fingerprint : "";
+    if (!job)
+        return "";
+    if (job->fingerprint[0]) /* already computed */
+        return job->fingerprint;
+
     jobq__sha256_begin(&h);
     jobq__sha256_add(&h, job->name.p, job->name.n);
     jobq__sha256_add(&h, "", 1);

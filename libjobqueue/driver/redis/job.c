@@ -7,6 +7,9 @@
  *   metadata  what changes between attempts: a flag byte, 8-byte times and counters, and a byte
  *             for has_attachments; a new ready job has none
  *
+ * A ready job is an entry of a Redis stream. Each priority has two streams, whose numbers are
+ * `priority` and `priority + RDS_PRIORITIES`. The second is for jobs that a limit has let through.
+ *
  * job.lua and metadata.lua in scripts/includes read the same formats and explain each field.
  *
  * A lease token identifies one delivery of a job. The worker presents it with the job's outcome.
@@ -35,6 +38,15 @@ enum {
     GROUP_SIZE_AT = 14
 };
 
+/* The metadata's flag byte is a sum, because the Lua scripts have no bitwise operators:
+ *
+ *   bit 0     RDS_META_HAS_DETAIL: an error, result or history is stored separately
+ *   bits 1-2  job->cancel * RDS_META_CANCEL_UNIT: a request to cancel the job
+ *   bits 3-7  job->admission * RDS_META_ADMISSION_UNIT: how the job counts against limits
+ *
+ * The last byte says whether the job has attachments, which are stored steps and signals. */
+enum { META_FLAGS_AT = 0, META_NUMBERS_AT = 1, META_HAS_ATTACHMENTS_AT = RDS_META_SIZE - 1 };
+
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
 uint64_t jobq__redis_read_le(const void *p, int n)
@@ -57,6 +69,8 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
+    /* Most flags say which optional parts the job has. RDS_JOURNALED means that its end is logged,
+     * for example for its batch, and RDS_TRACKED that its result is kept. */
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
                 (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0) |
@@ -122,12 +136,10 @@ bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
     return read_entry_number(&p, end, &out->seq);
 }
 
-/* Copies a string into the batch if it is `present`. Returns false if out of memory. */
-static bool copy_field(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool present)
+/* Copies a string into the batch that owns the record. Returns false if out of memory. */
+static bool copy_field(jobq_batch *out, jobq_slice *to, jobq_slice from)
 {
-    if (!present)
-        return true;
-    *to = jobq_batch_copy(out, p, n);
+    *to = jobq_batch_copy(out, from.p, from.n);
     return to->p != NULL;
 }
 
@@ -142,57 +154,83 @@ static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_ba
 
     if (n >= (int)sizeof(id)) /* cannot happen with a valid entry id */
         n = sizeof(id) - 1;
-    if (!record->id.p && !copy_field(out, &record->id, id, (size_t)n, /* present */ true))
+    if (!record->id.p && !copy_field(out, &record->id, jobq__slice(id, (size_t)n)))
         return false;
     record->version = 1;
-    return copy_field(out, &record->name, "malformed", strlen("malformed"), /* present */ true) &&
-           (keys_only ||
-            copy_field(out, &record->body, stored->job.p, stored->job.n, /* present */ true));
+    return copy_field(out, &record->name, jobq__slice_text("malformed")) &&
+           (keys_only || copy_field(out, &record->body, stored->job));
+}
+
+/* The parts of an encoded job that follow its prefix. A part that the job lacks is empty. */
+typedef struct {
+    jobq_slice id, name, unique_key, group, dedup_window, header, body;
+} job_parts;
+
+/* Moves the first n bytes of *rest to *part_out. Returns false if there are fewer. */
+static inline bool take(jobq_slice *rest, size_t n, jobq_slice *part_out)
+{
+    if (rest->n < n)
+        return false;
+    *part_out = jobq__slice(rest->p, n);
+    *rest = jobq__slice((const char *)rest->p + n, rest->n - n);
+    return true;
+}
+
+/* Returns false if the job is malformed. With `keys_only`, it may end before its header. */
+static bool split_job(jobq_slice job, bool keys_only, job_parts *parts)
+{
+    const unsigned char *prefix = job.p;
+    size_t key_size, dedup_size, header_size;
+    jobq_slice rest;
+
+    if (job.n < RDS_JOB_PREFIX_SIZE || prefix[FORMAT_AT] != RDS_JOB_FORMAT)
+        return false;
+    key_size = jobq__redis_read_le(prefix + KEY_SIZE_AT, 2);
+    dedup_size = prefix[FLAGS_AT] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
+    header_size = keys_only ? 0 : jobq__redis_read_le(prefix + HEADER_SIZE_AT, 4);
+
+    rest = jobq__slice(prefix + RDS_JOB_PREFIX_SIZE, job.n - RDS_JOB_PREFIX_SIZE);
+    return take(&rest, prefix[ID_SIZE_AT], &parts->id) &&
+           take(&rest, prefix[NAME_SIZE_AT], &parts->name) &&
+           take(&rest, key_size, &parts->unique_key) &&
+           take(&rest, prefix[GROUP_SIZE_AT], &parts->group) &&
+           take(&rest, dedup_size, &parts->dedup_window) &&
+           take(&rest, header_size, &parts->header) && take(&rest, rest.n, &parts->body);
 }
 
 /* Decodes stored->job. `keys_only` leaves out the header and the body. Returns false if out of
  * memory. */
 static bool read_pushed_fields(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
-                               jobq_record *record, uint8_t *flags)
+                               jobq_record *record, uint8_t *token_flags_out)
 {
     const unsigned char *prefix = stored->job.p;
-    const char *p = stored->job.p;
-    size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, fields_size;
-    size_t dedup_size, body_size;
+    job_parts parts;
+    uint8_t flags;
 
-    if (n < RDS_JOB_PREFIX_SIZE || prefix[FORMAT_AT] != RDS_JOB_FORMAT)
+    if (!split_job(stored->job, keys_only, &parts))
         return read_malformed(stored, keys_only, out, record);
 
-    id_size = prefix[ID_SIZE_AT];
-    name_size = prefix[NAME_SIZE_AT];
-    key_size = jobq__redis_read_le(prefix + KEY_SIZE_AT, 2);
-    header_size = keys_only ? 0 : jobq__redis_read_le(prefix + HEADER_SIZE_AT, 4);
-    group_size = prefix[GROUP_SIZE_AT];
-    dedup_size = prefix[FLAGS_AT] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
-    fields_size = id_size + name_size + key_size + group_size + dedup_size;
-    if (n - RDS_JOB_PREFIX_SIZE < fields_size ||
-        n - RDS_JOB_PREFIX_SIZE - fields_size < header_size)
-        return read_malformed(stored, keys_only, out, record);
-
-    *flags = prefix[FLAGS_AT] & RDS_JOB_FLAGS;
-    record->journaled = *flags & RDS_JOURNALED;
-    record->tracked = prefix[FLAGS_AT] & RDS_TRACKED;
+    flags = prefix[FLAGS_AT];
+    *token_flags_out = flags & RDS_JOB_FLAGS;
+    record->journaled = flags & RDS_JOURNALED;
+    record->tracked = flags & RDS_TRACKED;
     record->version = (int32_t)jobq__redis_read_le(prefix + VERSION_AT, 4);
+    record->dedup_ms =
+        (int64_t)jobq__redis_read_le(parts.dedup_window.p, (int)parts.dedup_window.n);
 
-    p += RDS_JOB_PREFIX_SIZE;
-    body_size = n - RDS_JOB_PREFIX_SIZE - fields_size - header_size;
-    if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
-        !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
-        !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE) ||
-        !copy_field(out, &record->group, p + id_size + name_size + key_size, group_size,
-                    group_size > 0))
+    if (!copy_field(out, &record->id, parts.id) || !copy_field(out, &record->name, parts.name))
         return false;
-
-    p += fields_size;
-    record->dedup_ms = (int64_t)jobq__redis_read_le(p - dedup_size, (int)dedup_size);
-    return keys_only ||
-           (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
-            copy_field(out, &record->body, p + header_size, body_size, *flags & RDS_BODY));
+    if ((flags & RDS_UNIQUE) && !copy_field(out, &record->unique, parts.unique_key))
+        return false;
+    if (parts.group.n > 0 && !copy_field(out, &record->group, parts.group))
+        return false;
+    if (keys_only)
+        return true;
+    if ((flags & RDS_HEADER) && !copy_field(out, &record->header, parts.header))
+        return false;
+    if (flags & RDS_BODY)
+        return copy_field(out, &record->body, parts.body);
+    return true;
 }
 
 /* Sets the record's times and counters. A job without metadata takes its times from its entry id.
@@ -221,11 +259,12 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
         return;
     }
 
-    record->cancel = meta[0] % RDS_META_ADMISSION_UNIT / RDS_META_CANCEL_UNIT;
-    record->admission = meta[0] / RDS_META_ADMISSION_UNIT;
-    record->has_attachments |= meta[RDS_META_SIZE - 1] == 1;
+    record->cancel = meta[META_FLAGS_AT] % RDS_META_ADMISSION_UNIT / RDS_META_CANCEL_UNIT;
+    record->admission = meta[META_FLAGS_AT] / RDS_META_ADMISSION_UNIT;
+    record->has_attachments |= meta[META_HAS_ATTACHMENTS_AT] == 1;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
-        *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
+        *fields[i] = (int64_t)jobq__redis_read_le(meta + META_NUMBERS_AT + 8 * i, 8);
+    /* The additions are unsigned, so that damaged data cannot cause a signed overflow. */
     record->counters.deliveries =
         (int64_t)((uint64_t)record->counters.deliveries + (uint64_t)stored->deliveries);
     record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->deliveries);
@@ -242,11 +281,13 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
 
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
-    record->priority = stored->priority % RDS_PRIORITIES; /* each priority has two streams */
-    if (stored->cancel_request.n == 1)
-        record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->meta.n == RDS_META_SIZE)
         flags |= RDS_HAS_METADATA;
+    record->priority = stored->priority % RDS_PRIORITIES; /* from a stream's number */
+
+    /* A cancel request (one digit) and the counters of a rescue override the metadata. */
+    if (stored->cancel_request.n == 1)
+        record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {
         record->counters.crashes = (int64_t)jobq__redis_read_le(stored->rescue_counters.p, 8);
         record->counters.stalls =
@@ -258,6 +299,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
     return 0;
 }
 
+/* Adds "milliseconds-sequence" to the current command. The text is built from its end. */
 void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 {
     char id[48];

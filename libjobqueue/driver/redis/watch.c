@@ -13,6 +13,7 @@
  *
  * A jobq_watch is the caller's list of queues, and receives the results. The rds_watcher keeps the
  * time of each queue's next check between calls. Its rds_waiter (wait.h) owns the subscriptions.
+ * If the Redis account may not subscribe (waiter->denied), all queues are polled instead.
  */
 #include "driver/watch.h"
 
@@ -29,14 +30,12 @@ enum {
     SHARED_CHANNEL_ID = 0, /* all watchers subscribe to the same channel */
     RECHECK_SECONDS = 60,
     EXPIRED_LEASE_RECHECK_MS = 1000, /* between checks while another worker's lease stays expired */
-    /* A worker has a lease in each queue that it has fetched from, and must renew them all. Each
-     * time it has gained this many, it gives up the leases in the queues that are idle. */
-    LEAVE_AFTER_QUEUES = 8
+    LEAVE_AFTER_QUEUES = 8           /* see leave_idle_queues_if_many */
 };
 
 typedef struct {
     jobq_slice key; /* first, for jobq__compare_slices */
-    size_t index;
+    size_t index;   /* in the caller's list */
 } queue_key;
 
 /* The arrays have an element per queue, and are in the waiter's arena. Times are monotonic. */
@@ -46,7 +45,7 @@ struct rds_watcher {
     size_t count;
     queue_key *keys;         /* sorted */
     int64_t *check_at_ms;    /* 0 = at once */
-    bool has_message;        /* one has arrived since the last check_queues() */
+    bool has_message;        /* a message has arrived since the last check_queues() */
     size_t kept_queue_count; /* queues with a lease after the idle ones were last given up */
 };
 
@@ -112,6 +111,7 @@ static rds_watcher *get_watcher(rds_store *store, const jobq_watch *watch)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
+/* Adds a call of watch.lua to the pipeline. A "visit" is one script call for several queues. */
 static void add_watch_script(const rds_visit *visit)
 {
     const jobq_watch *watch = visit->context;
@@ -121,6 +121,7 @@ static void add_watch_script(const rds_visit *visit)
     jobq__redis_add_int(&store->conn, (int64_t)visit->count);
     jobq__redis_add_buf(&store->conn, &store->watcher->waiter->channel);
     jobq__redis_add_slice(&store->conn, watch->worker);
+    /* After a restart of Redis, workers get time to reconnect before their leases expire. */
     jobq__redis_add_int(&store->conn, store->started_at_ms);
 }
 
@@ -133,9 +134,28 @@ static int64_t recheck_at_ms(int64_t now_ms)
     return (now_ms / 1000 + RECHECK_SECONDS - jitter_seconds) * 1000;
 }
 
-/* Reports each queue's work to the caller and sets its next check. The reply has three durations
- * per queue: until work is due, until another process's lock on that work ends, and until another
- * worker's lease expires, whose jobs must then be recovered. */
+/* What watch.lua returns for one queue. */
+typedef struct {
+    int64_t due_in_ms;           /* until the queue has work */
+    int64_t locked_for_ms;       /* until another process's lock on that work ends */
+    int64_t lease_expires_in_ms; /* until another worker's lease expires */
+} queue_times;
+
+/* Reports a queue's work to the caller, and returns how long to wait before checking it again. */
+static int64_t report_work(jobq_watch *watch, jobq_slice queue, queue_times times)
+{
+    /* Check shortly before the work is due, so that a busy worker can set a timer for it. */
+    const int64_t check_in_ms = times.due_in_ms - JOBQ__WATCH_AHEAD_MS;
+
+    jobq__watch_report(watch, queue, times.due_in_ms, times.locked_for_ms);
+    if (times.lease_expires_in_ms != 0)
+        return jobq__min(check_in_ms, times.lease_expires_in_ms);
+
+    /* Another worker's lease has expired, so its jobs must be recovered now. */
+    jobq__watch_report(watch, queue, /* due_in_ms */ 0, /* locked_for_ms */ 0);
+    return jobq__min(check_in_ms, EXPIRED_LEASE_RECHECK_MS);
+}
+
 static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
 {
     enum { VALUES_PER_QUEUE = 3 };
@@ -147,20 +167,14 @@ static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
         return jobq__redis_protocol_error(visit->store);
 
     for (size_t i = 0; i < visit->count; i++) {
-        const int64_t due_in_ms = jobq__redis_next_bounded(&iter);
-        const int64_t locked_for_ms = jobq__redis_next_bounded(&iter);
-        int64_t lease_expires_in_ms = jobq__redis_next_bounded(&iter);
         const size_t index = jobq__watch_find(watch, visit->queues[i]);
+        queue_times times;
         int64_t work_at_ms;
 
-        jobq__watch_report(watch, visit->queues[i], due_in_ms, locked_for_ms);
-        if (lease_expires_in_ms ==
-            0) { /* another worker's lease has expired, so there is work now */
-            jobq__watch_report(watch, visit->queues[i], 0, 0);
-            lease_expires_in_ms = EXPIRED_LEASE_RECHECK_MS;
-        }
-        /* Work is reported JOBQ__WATCH_AHEAD_MS early, so that a busy worker can set a timer. */
-        work_at_ms = now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, lease_expires_in_ms);
+        times.due_in_ms = jobq__redis_next_bounded(&iter);
+        times.locked_for_ms = jobq__redis_next_bounded(&iter);
+        times.lease_expires_in_ms = jobq__redis_next_bounded(&iter);
+        work_at_ms = now_ms + report_work(watch, visit->queues[i], times);
         visit->store->watcher->check_at_ms[index] = jobq__min(work_at_ms, recheck_at_ms(now_ms));
     }
     return 0;
@@ -174,7 +188,8 @@ static void read_control_version(rds_store *store, rds_reply **replies, void *co
     store->control_version = jobq__redis_to_int(replies[0]);
 }
 
-/* Checks the queues whose time has come. */
+/* Checks the queues whose time has come. The same round trip begins with a GET of the control
+ * version, whose reply goes to `read_earlier`. */
 static int check_queues(rds_store *store, jobq_watch *watch)
 {
     static const rds_visitor visitor = {.add_script = add_watch_script,
@@ -199,6 +214,21 @@ static int check_queues(rds_store *store, jobq_watch *watch)
     return rc;
 }
 
+/* Replaces broken subscriptions. This is due at waiter->poll_at_ms, and after a reconnection or a
+ * failover. */
+static int repair_subscriptions_if_due(rds_store *store, rds_waiter *waiter)
+{
+    int rc;
+
+    if (!jobq__redis_must_poll(store, waiter))
+        return 0;
+    rc = jobq__redis_ensure_subscriptions(store, waiter);
+    if (rc < 0)
+        return rc;
+    waiter->poll_at_ms = jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    return 0;
+}
+
 /* Repairs the subscriptions if necessary, and replaces the results in `watch` with current ones. */
 static int find_work(rds_store *store, jobq_watch *watch)
 {
@@ -208,13 +238,9 @@ static int find_work(rds_store *store, jobq_watch *watch)
     jobq__redis_read_messages(waiter);
     if (rc < 0)
         return rc;
-    if (jobq__redis_must_poll(store, waiter)) {
-        rc = jobq__redis_ensure_subscriptions(store, waiter);
-        if (rc < 0)
-            return rc;
-        waiter->poll_at_ms =
-            jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
-    }
+    rc = repair_subscriptions_if_due(store, waiter);
+    if (rc < 0)
+        return rc;
 
     /* If messages may have been missed, every queue is checked now. */
     if (waiter->may_have_missed_messages || waiter->denied)
@@ -224,6 +250,21 @@ static int find_work(rds_store *store, jobq_watch *watch)
     return check_queues(store, watch);
 }
 
+/* A worker has a lease in each queue that it has fetched from (store->local.queues), and must renew
+ * them all. To keep that cheap, it gives up the leases in idle queues whenever it has gained
+ * LEAVE_AFTER_QUEUES new ones. */
+static int leave_idle_queues_if_many(rds_store *store, rds_watcher *watcher, jobq_watch *watch)
+{
+    int rc;
+
+    if (store->local.queues.count < watcher->kept_queue_count + LEAVE_AFTER_QUEUES)
+        return 0;
+    rc = jobq__redis_leave_idle_queues(store, watch);
+    watcher->kept_queue_count = store->local.queues.count;
+    return rc;
+}
+
+/* Reports which queues have work, without waiting. */
 int jobq__redis_watch(void *handle, jobq_watch *watch)
 {
     rds_store *store = handle;
@@ -238,15 +279,12 @@ int jobq__redis_watch(void *handle, jobq_watch *watch)
         return rc;
 
     /* A job that was pushed just before this call must be found, but its message may still have
-     * been in transit. The server sent it before its reply to find_work(), so look again. */
+     * been in transit. Redis sent that message before it replied to find_work(), so read the
+     * messages once more. */
     jobq__redis_read_messages(watcher->waiter);
     if (watcher->has_message)
         rc = check_queues(store, watch);
-    if (rc == 0 && store->local.queues.count >= watcher->kept_queue_count + LEAVE_AFTER_QUEUES) {
-        rc = jobq__redis_leave_idle_queues(store, watch);
-        watcher->kept_queue_count = store->local.queues.count;
-    }
-    return rc;
+    return rc ? rc : leave_idle_queues_if_many(store, watcher, watch);
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -277,8 +315,9 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
             return rc;
         if (params->watch->is_due)
             return JOBQ_WAIT_JOBS;
-        /* Sleep until the next known work (timer_ms) or the next future check. Check times in the
-         * past belong to work that was reported early, and would cause a busy loop. */
+        /* Sleep until the earliest reported work (timer_ms) or the next check in the future. A
+         * queue whose job is due within JOBQ__WATCH_AHEAD_MS has a check time in the past. Using
+         * that time would cause a busy loop until the job is due. */
         waiter->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
     }
     if (params->control_version && *params->control_version != store->control_version)
@@ -286,6 +325,7 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
     return jobq__redis_sleep(waiter, params->wake_fd, end_ms);
 }
 
+/* Waits until a queue has work, the control version changes, wake_fd is readable, or end_ms. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_watcher *watcher = get_watcher(store, params->watch);
@@ -294,6 +334,7 @@ int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_
     if (!watcher)
         return jobq__error_nomem();
     jobq__redis_read_messages(watcher->waiter);
+    /* Include overdue checks, so that the first wait_once() performs them before it sleeps. */
     watcher->waiter->due_ms = next_check_ms(watcher, INT64_MIN);
     do
         rc = wait_once(store, params, end_ms);

@@ -10,8 +10,7 @@
  *    deletes the processed journal entries, makes blocked jobs ready ("admits" them) and releases
  *    the claim.
  *
- * The journal includes "arrivals", which count the jobs that have become blocked by a limit. Both
- * calls also work without a claim (a token of 0), for plain reads and writes. A queue's status
+ * Both calls also work without a claim (a token of 0), for plain reads and writes. A queue's status
  * tells workers when the coordinator must run next.
  */
 #include "driver/sqlite/sql/queries/kv.sql.inc"
@@ -49,8 +48,8 @@ static int read_state(sqlite_store *store, jobq_slice name, bool create, int64_t
 }
 
 /* Adds the status of each queue to the reply to a worker's fetch (`exchange`), which has reserved
- * `reserved` jobs. The queues are in priority order. If the worker got all the jobs that it wanted,
- * it has no use for the queues after that of its last job, so those are skipped. */
+ * `reserved` jobs. The queues are in priority order. If a worker of "high,default,low" got all the
+ * jobs that it wanted from the first two, it does not need the status of "low". */
 int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
 {
     const bool has_enough = reserved > 0 && reserved == exchange->want;
@@ -71,59 +70,70 @@ int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchang
 
 /* ---- kv_read --------------------------------------------------------------------------------- */
 
-/* Reads the key-value pairs of a range, until they reach range->limit or params->max_bytes. */
-static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *params,
-                      jobq_kv_range *range)
+/* Copies the next row into the batch. Returns 1, 0 after the last row, or an error code. */
+static int read_next_pair(sqlite_rows *rows, jobq_batch *out, jobq_kv *item)
 {
     enum { KEY, VALUE };
-    sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_KEY_RANGE,
-                                          ARGS(INTEGER(queue), BLOB(range->from), BLOB(range->to)));
+    const int rc = jobq__sqlite_next(rows);
+
+    if (rc <= 0)
+        return rc;
+    if (!jobq__sqlite_copy(rows->stmt, KEY, out, &item->key) ||
+        !jobq__sqlite_copy(rows->stmt, VALUE, out, &item->value))
+        return jobq__error_nomem();
+    return 1;
+}
+
+/* Reads the key-value pairs of a range, until they reach range->limit or params->max_bytes. The
+ * first pair is read whatever its size. */
+static int read_range(sqlite_store *store, int64_t queue_id, const jobq_kv_read *params,
+                      jobq_kv_range *range)
+{
+    sqlite_rows rows = jobq__sqlite_query(
+        store, SQL_GET_KEY_RANGE, ARGS(INTEGER(queue_id), BLOB(range->from), BLOB(range->to)));
     jobq__buf items = {0};
     size_t bytes = 0;
-    int rc = 1;
+    int rc = 0;
 
     range->count = 0;
+    range->more = true;
     while (range->count < range->limit && (bytes == 0 || bytes < params->max_bytes)) {
         jobq_kv item = {0};
+        const int found = read_next_pair(&rows, params->out, &item);
 
-        rc = jobq__sqlite_next(&rows);
-        if (rc <= 0)
-            break;
-
-        if (!jobq__sqlite_copy(rows.stmt, KEY, params->out, &item.key) ||
-            !jobq__sqlite_copy(rows.stmt, VALUE, params->out, &item.value)) {
-            rc = jobq__error_nomem();
+        if (found <= 0) {
+            range->more = false;
+            rc = found;
             break;
         }
         jobq__buf_add(&items, &item, sizeof(item));
         bytes += item.key.n + item.value.n;
         range->count++;
     }
-    range->more = rc > 0; /* a limit ended the loop before the rows did */
     range->items = jobq__sql_move_to_batch(&items, params->out, &rc);
-    return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
+    return jobq__sqlite_end_query(&rows, rc);
 }
 
-/* Reads the clock and the queue's state. Sets params->busy if the caller wants the claim but
- * another process holds it. */
-static int read_state_and_set_busy(sqlite_store *store, jobq_kv_read *params, bool create,
-                                   queue_state *queue)
+/* Whether the caller wants the claim, but must wait because another process holds it. With `force`,
+ * the caller takes the claim away instead. */
+static bool must_wait_for_claim(const jobq_kv_read *params, const queue_state *queue)
 {
-    int rc;
+    const bool is_claimed = queue->status.claimed_until_ms != 0; /* 0 once a claim has expired */
 
-    params->now_ms = jobq__sqlite_clock_ms(store);
-    rc = read_state(store, params->queue, create, params->now_ms, queue);
-    params->busy = params->claim && !params->force && queue->status.claimed_until_ms;
-    return rc;
+    return params->claim && is_claimed && !params->force;
 }
 
 static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
 {
     queue_state queue;
-    int rc = read_state_and_set_busy(store, params, /* create */ params->claim != 0, &queue);
+    int rc;
 
+    params->now_ms = jobq__sqlite_clock_ms(store);
+    rc = read_state(store, params->queue, /* create */ params->claim != 0, params->now_ms, &queue);
+    params->busy = must_wait_for_claim(params, &queue);
     if (rc < 0 || params->busy)
         return rc;
+
     if (params->claim)
         rc = jobq__sqlite_execute(store, SQL_TAKE_CLAIM,
                                   ARGS(INTEGER(queue.id), INTEGER(params->claim),
@@ -151,9 +161,11 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
     if (!params->claim) {
         rc = jobq__sqlite_begin_read(store);
     } else {
-        /* Check without the write lock first, because taking that would delay the claim's holder.
-         * claim_and_read checks again under the lock. */
-        rc = read_state_and_set_busy(store, params, /* create */ false, &queue);
+        /* Look at the claim before taking SQLite's write lock, which the claim's holder needs for
+         * its commit. claim_and_read checks again under the lock. */
+        params->now_ms = jobq__sqlite_clock_ms(store);
+        rc = read_state(store, params->queue, /* create */ false, params->now_ms, &queue);
+        params->busy = must_wait_for_claim(params, &queue);
         if (rc < 0 || params->busy)
             return jobq__sqlite_leave(store, rc);
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
@@ -163,9 +175,11 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
-/* Ends the delay of the jobs that are due, without waiting for maintenance. This matters for a job
- * that has waited for another job's unique key: on getting the key it is stored as delayed, even if
- * it is due. Later jobs would otherwise be admitted before it. */
+/* Ends the delay of the jobs that are due, so that jobs are admitted in order.
+ *
+ * Suppose that job A has waited for another job to release a unique key. A is then stored as
+ * delayed, although it is due, until the next periodic maintenance. Only blocked jobs can be
+ * admitted, so a job B that was pushed later would overtake A. */
 static int end_elapsed_delays(sqlite_store *store, int64_t now_ms)
 {
     jobq_maintenance params = {.now_ms = now_ms, .limit = JOBQ_KV_MAX_ITEMS};
@@ -178,9 +192,9 @@ static int end_elapsed_delays(sqlite_store *store, int64_t now_ms)
     return jobq__sqlite_promote_due_jobs(store, &params);
 }
 
-/* Writes everything that the commit contains. If must_fit is set and a push exceeds the queue's
- * capacity, returns JOBQ_EFULL without setting the last error, so that the caller rolls back. */
-static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
+/* Pushes the commit's jobs. With must_fit, either all of them fit into the queue's capacity, or
+ * this returns JOBQ_EFULL so that the transaction is rolled back. */
+static int push_jobs(sqlite_store *store, jobq_kv_commit *commit)
 {
     int rc = jobq__sqlite_push_all(store, commit->pushes, commit->push_count, commit->now_ms);
 
@@ -189,28 +203,36 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
             commit->result = JOBQ_EFULL;
             return JOBQ_EFULL;
         }
+    return rc;
+}
+
+static int apply_changes(sqlite_store *store, int64_t queue_id, jobq_kv_commit *commit)
+{
+    int rc = push_jobs(store, commit);
 
     for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
         const jobq_kv *write = &commit->writes[i];
 
         rc = jobq__sqlite_execute(store, write->value.p ? SQL_SET_KEY : SQL_DELETE_KEY,
-                                  ARGS(INTEGER(queue), BLOB(write->key), BLOB(write->value)));
+                                  ARGS(INTEGER(queue_id), BLOB(write->key), BLOB(write->value)));
     }
-    rc = rc ? rc : jobq__sqlite_update_journal(store, queue, commit);
+    rc = rc ? rc : jobq__sqlite_update_journal(store, queue_id, commit);
+
+    /* The blocked jobs of a group that are subject to the same limits wait in one "lane". */
     for (size_t i = 0; i < commit->move_count && rc == 0; i++)
-        rc = jobq__sqlite_move_to_lane(store, queue, &commit->moves[i]);
+        rc = jobq__sqlite_move_to_lane(store, queue_id, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
-        rc = jobq__sqlite_admit(store, queue, &commit->admissions[i], commit->now_ms);
+        rc = jobq__sqlite_admit(store, queue_id, &commit->admissions[i], commit->now_ms);
     return rc;
 }
 
 /* Releases the claim, stores when the coordinator must run again, and sets commit->status. */
-static int release_claim(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
+static int release_claim(sqlite_store *store, int64_t queue_id, jobq_kv_commit *commit)
 {
     queue_state after = {0};
     int rc = jobq__sqlite_execute(
         store, SQL_RELEASE_CLAIM,
-        ARGS(INTEGER(queue), INTEGER(commit->wake_at_ms), INTEGER(commit->flags)));
+        ARGS(INTEGER(queue_id), INTEGER(commit->wake_at_ms), INTEGER(commit->flags)));
 
     rc = rc ? rc : read_state(store, commit->queue, /* create */ false, commit->now_ms, &after);
     commit->status = after.status;
@@ -250,25 +272,39 @@ static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
     return rc;
 }
 
+/* Whether the commit does more than release the claim. Only then is it worth a sync to disk. */
+static bool has_changes(const jobq_kv_commit *commit)
+{
+    const size_t journal_changes =
+        commit->entry_count + commit->arrival_count + commit->message_count;
+    const size_t job_changes = commit->push_count + commit->move_count + commit->admission_count;
+
+    return commit->write_count + journal_changes + job_changes > 0;
+}
+
+/* A nearly full disk rejects new work. It must accept the commits that only advance stored work,
+ * such as admitting a blocked job, or the queue could never drain. */
+static bool adds_new_work(const jobq_kv_commit *commit)
+{
+    if (commit->helps_to_drain)
+        return false;
+    if (commit->must_fit) /* only new jobs have to fit into the queue */
+        return true;
+    return commit->claim == 0; /* a plain write, as opposed to a run of the coordinator */
+}
+
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
 {
-    const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
-                                commit->message_count + commit->push_count + commit->move_count +
-                                commit->admission_count;
-    /* A nearly full disk rejects new work, but must let the stored work advance. A commit with a
-     * claim advances stored work, unless must_fit marks its jobs as new. Other commits say so with
-     * helps_to_drain. */
-    const bool adds_work = (!commit->claim || commit->must_fit) && !commit->helps_to_drain;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
     commit->result = 0;
-    rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ has_changes(commit));
     rc = rc ? rc : apply_unless_claim_lost(store, commit);
-    if (rc == 0 && adds_work)
+    if (rc == 0 && adds_new_work(commit))
         rc = jobq__sqlite_require_disk_space(store);
     rc = jobq__sqlite_end_transaction(store, rc);
-    /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */
+    /* A full queue (see push_jobs) is reported in commit->result, and not as an error. */
     return jobq__sqlite_leave(store, commit->result == JOBQ_EFULL ? 0 : rc);
 }

@@ -18,13 +18,14 @@ enum { EVENTS_MAX = 256 };
 /* A child whose job has been running for this long receives no events. */
 enum { LONG_JOB_MS = 100 };
 
+/* Bit i of listened_events stands for the event jobq_event_list(i). */
 static bool has_listener(const jobq_worker *worker, const char *event)
 {
     const char *name;
 
     for (size_t i = 0; worker->listened_events && (name = jobq_event_list(i)) != NULL; i++)
         if (strcmp(name, event) == 0)
-            return worker->listened_events >> i & 1;
+            return (worker->listened_events >> i) & 1;
     return false;
 }
 
@@ -49,13 +50,28 @@ static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
     return &pending->bytes;
 }
 
-/* The message is a jobq__job_message, followed by the job's strings (encode.h), the event's name
- * and data, and the job's body. A body that is too large for the ring is left out. */
+/* Appends the job's id, queue, name and header, whose sizes are in `message`. */
+static void add_job_strings(jobq__buf *bytes, const jobq__job_message *message,
+                            const jobq__inflight *inflight)
+{
+    const char *end;
+
+    if (!jobq__buf_reserve(bytes,
+                           message->id_n + message->queue_n + message->name_n + message->header_n))
+        return;
+    end = jobq__message_put_strings(bytes->p + bytes->n, message, inflight);
+    bytes->n = (size_t)(end - bytes->p);
+}
+
+/* Queues an event about `inflight`, a job that this worker has fetched. The event is encoded like a
+ * job: a jobq__job_message with all sizes, then the job's strings, the event's name and data, and
+ * the job's body. A body that is too large for the ring is left out. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error)
 {
-    jobq__buf *bytes = append_event(scheduler, event), data = {0};
+    jobq__buf *bytes = append_event(scheduler, event);
+    jobq__buf data = {0};
     jobq__job_message message = {0};
 
     if (!bytes)
@@ -65,17 +81,14 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
                       duration_ms, job_error);
     jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;
-    message.delivery = 0;
+    message.delivery = 0; /* only a job that the child must run has a delivery number */
     message.event_n = (uint32_t)strlen(event);
     message.data_n = (uint32_t)data.n;
     if (message.body_n > JOBQ__RING_BODY_MAX)
         message.body_n = 0;
 
     jobq__buf_add(bytes, &message, sizeof(message));
-    if (jobq__buf_reserve(bytes,
-                          message.id_n + message.queue_n + message.name_n + message.header_n))
-        bytes->n =
-            (size_t)(jobq__message_put_strings(bytes->p + bytes->n, &message, inflight) - bytes->p);
+    add_job_strings(bytes, &message, inflight);
     jobq__buf_add(bytes, event, message.event_n);
     jobq__buf_add(bytes, data.p, data.n);
     jobq__buf_add(bytes, inflight->record ? inflight->record->body.p : NULL,
@@ -83,11 +96,13 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     jobq__buf_free(&data);
 }
 
+/* Queues an event that concerns no job. */
 void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
                            const jobq_event_field *data, size_t n)
 {
     jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
-    jobq__buf *bytes = append_event(scheduler, event), fields = {0};
+    jobq__buf *bytes = append_event(scheduler, event);
+    jobq__buf fields = {0};
 
     if (!bytes)
         return;
@@ -102,41 +117,65 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
     jobq__buf_free(&fields);
 }
 
-/* Whether the child that received the last event is alive, which each of the four flags implies,
- * and has not yet read its ring up to the end of that event. */
-static bool last_child_has_unread_events(const jobq__scheduler *scheduler)
+/* A live child either accepts jobs, or has one of these reasons not to:
+ * - stuck: it is not starting the job that it was given;
+ * - vetoed: a listener in the application has refused new jobs;
+ * - standby: the worker has more children than it needs. */
+static bool is_alive(const jobq__child_state *child)
 {
-    const jobq__child_state *child = scheduler->events->listener;
-
-    return child && (child->accepts_jobs || child->stuck || child->vetoed || child->standby) &&
-           (int64_t)(scheduler->events->last_event_end - atomic_load(&child->slot->jobs.tail)) > 0;
+    return child->accepts_jobs || child->stuck || child->vetoed || child->standby;
 }
 
-/* Returns the child for the next event, or NULL if the event must wait. In order of preference:
- * - the child that still has unread events, so that events stay in order;
- * - the least loaded child without a long-running job, even if it refuses new jobs (`vetoed`);
- * - an empty child on standby, which is a surplus child that receives no jobs. */
-static jobq__child_state *choose_child(jobq__scheduler *scheduler)
+/* Returns the child that received the last event, if it has yet to read that event, or NULL. */
+static jobq__child_state *child_with_unread_event(const jobq__event_queue *events)
+{
+    jobq__child_state *last_recipient = events->listener;
+    uint64_t read_position;
+
+    if (!last_recipient || !is_alive(last_recipient))
+        return NULL;
+    read_position = atomic_load(&last_recipient->slot->jobs.tail);
+    return (int64_t)(events->last_event_end - read_position) > 0 ? last_recipient : NULL;
+}
+
+/* Returns the child with the fewest jobs among those that would read an event soon, or NULL. A veto
+ * applies only to jobs, not to events. */
+static jobq__child_state *least_loaded_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *best = NULL;
 
-    if (last_child_has_unread_events(scheduler))
-        return scheduler->events->listener;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
+        const bool is_responsive =
+            (child->accepts_jobs || child->vetoed) && child->running_ms < LONG_JOB_MS;
 
-        if ((child->accepts_jobs || child->vetoed) && child->running_ms < LONG_JOB_MS &&
-            (!best || child->assigned.count < best->assigned.count))
+        if (is_responsive && (!best || child->assigned.count < best->assigned.count))
             best = child;
     }
-    for (size_t i = 0; !best && i < scheduler->child_count; i++)
-        if (scheduler->children[i].standby && scheduler->children[i].assigned.count == 0)
-            best = &scheduler->children[i];
     return best;
 }
 
-/* A job that awaits_exit has finished, but its outcome is stored, and its events are queued, only
- * after its child has exited. */
+static jobq__child_state *idle_standby_child(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].standby && scheduler->children[i].assigned.count == 0)
+            return &scheduler->children[i];
+    return NULL;
+}
+
+/* Returns the child for the next event, or NULL if the event must wait. A child that has an unread
+ * event also gets the next one, so that events stay in order. */
+static jobq__child_state *choose_child(jobq__scheduler *scheduler)
+{
+    jobq__child_state *child = child_with_unread_event(scheduler->events);
+
+    if (!child)
+        child = least_loaded_child(scheduler);
+    if (!child)
+        child = idle_standby_child(scheduler);
+    return child;
+}
+
 static bool any_awaits_exit(const jobq__inflight_list *list)
 {
     for (const jobq__inflight *inflight = list->first; inflight; inflight = inflight->next)
@@ -145,17 +184,23 @@ static bool any_awaits_exit(const jobq__inflight_list *list)
     return false;
 }
 
+/* Whether an event is queued or may soon be. A job with awaits_exit has finished, but its outcome
+ * is stored, and its events are queued, only after its child has exited. */
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
 {
     if (!scheduler->children || !scheduler->worker->listened_events)
         return false;
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        if (scheduler->children[i].unsettled > 0 &&
-            any_awaits_exit(&scheduler->children[i].assigned))
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__child_state *child = &scheduler->children[i];
+        const bool has_unstored_outcomes = child->unsettled > 0;
+
+        if (has_unstored_outcomes && any_awaits_exit(&child->assigned))
             return true;
+    }
     return scheduler->events->first || any_awaits_exit(&scheduler->jobs->ended);
 }
 
+/* Removes the oldest event. */
 void jobq__event_queue_drop(jobq__scheduler *scheduler)
 {
     jobq__pending_event *pending = scheduler->events->first;
@@ -168,6 +213,8 @@ void jobq__event_queue_drop(jobq__scheduler *scheduler)
     jobq__free(pending);
 }
 
+/* Copies an event into the child's ring, which is in its `slot` of shared memory. Returns false if
+ * the ring is full. */
 static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, const jobq__buf *bytes)
 {
     void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);
@@ -186,12 +233,12 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
 void jobq__event_queue_deliver(jobq__scheduler *scheduler)
 {
     while (scheduler->events->first) {
+        const jobq__buf *bytes = &scheduler->events->first->bytes;
         jobq__child_state *child = choose_child(scheduler);
 
         if (!child)
             return;
-        if (!scheduler->events->first->bytes.failed &&
-            !send_event(scheduler, child, &scheduler->events->first->bytes))
+        if (!bytes->failed && !send_event(scheduler, child, bytes))
             return;
         jobq__event_queue_drop(scheduler);
     }

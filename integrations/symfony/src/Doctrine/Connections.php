@@ -29,7 +29,8 @@ final class Connections
 
     /**
      * @param ManagerRegistry|null $registry null if the application does not use Doctrine
-     * @param array<string, TransactionObserver> $observers by connection name
+     * @param array<string, TransactionObserver> $observers by connection name. This middleware sees each transaction
+     *     begin and end, and its $current is set in between.
      */
     public function __construct(private readonly ?ManagerRegistry $registry, private readonly array $observers = []) {}
 
@@ -68,35 +69,58 @@ final class Connections
                 continue;
             }
 
-            if ($explicit || (!$db->isAutoCommit() && $db->isTransactionActive())) {
+            if ($this->rollBackConnection($name, $db, $explicit)) {
                 $ended[$name] = $explicit;
             }
-            // The application may have begun the transaction directly on the PDO.
-            $isUnknownToDoctrine = $explicit && $db->isConnected() && !$db->isTransactionActive();
-            $native = $isUnknownToDoctrine ? $db->getNativeConnection() : null;
-            try {
-                if ($native instanceof \PDO) {
-                    $native->rollBack();
-                } elseif ($explicit && !$db->isConnected()) {
-                    // The connection was lost during the transaction. Doctrine may still have the flag of
-                    // setRollbackOnly(), which only a rollback clears, so the loop below needs a transaction.
-                    $db->beginTransaction();
-                }
-                for ($level = $db->getTransactionNestingLevel(); $level > 0; $level--) {
-                    $db->rollBack();
-                }
-            } catch (Exception | \PDOException) {
-                $this->close($name, $db);
-                if ($isUnknownToDoctrine) {
-                    // There may have been no transaction: on PostgreSQL, PDO also reports one for a lost connection.
-                    unset($ended[$name]);
-                }
-            }
-
             $this->restoreAutoCommit($name, $db);
         }
 
         return $ended;
+    }
+
+    /** Returns whether the connection had a transaction. If the rollback fails, the connection is closed. */
+    private function rollBackConnection(string $name, Connection $db, bool $explicit): bool
+    {
+        $hasImplicitTransaction = !$db->isAutoCommit() && $db->isTransactionActive();
+        $isUnknownToDoctrine = $explicit && $db->isConnected() && !$db->isTransactionActive();
+        if ($isUnknownToDoctrine) {
+            return $this->rollBackOnPdo($name, $db);
+        }
+
+        try {
+            if ($explicit && !$db->isConnected()) {
+                // The connection was lost during the transaction. If the handler had called setRollbackOnly(), the next
+                // commit would fail. Only a rollback clears that flag, so begin a transaction and roll it back.
+                $db->beginTransaction();
+            }
+            for ($level = $db->getTransactionNestingLevel(); $level > 0; $level--) {
+                $db->rollBack();
+            }
+        } catch (Exception | \PDOException) {
+            $this->close($name, $db);
+        }
+
+        return $explicit || $hasImplicitTransaction;
+    }
+
+    /**
+     * Rolls back a transaction that the application began directly on the PDO. Returns false if that fails, because
+     * there may have been no transaction: on PostgreSQL, PDO::inTransaction() is also true for a lost connection.
+     */
+    private function rollBackOnPdo(string $name, Connection $db): bool
+    {
+        $native = $db->getNativeConnection();
+        try {
+            if ($native instanceof \PDO) {
+                $native->rollBack();
+            }
+        } catch (\PDOException) {
+            $this->close($name, $db);
+
+            return false;
+        }
+
+        return true;
     }
 
     /** Remembers the connection's auto-commit mode at the first call, and restores it at later ones. */
@@ -162,8 +186,8 @@ final class Connections
         $native = $db->getNativeConnection();
 
         // PDO is more accurate than Doctrine: it sees transactions that Doctrine did not begin, and MySQL's implicit
-        // commit at a schema change. But it always reports one if a test bundle has wrapped the whole connection in an
-        // outer transaction.
+        // commit at a schema change. The exception is a test bundle such as dama/doctrine-test-bundle. It keeps an
+        // outer transaction open, so PDO would always report a transaction.
         return $native instanceof \PDO && !$this->observers[$name]->inOuterTransaction
             ? $native->inTransaction()
             : $db->isTransactionActive();

@@ -5,19 +5,20 @@
 -- complete_many() for jobs that only need deleting, and settle_many() for the rest. A settlement is
 -- accepted only if the worker still has the reservation.
 --
--- Terms:
--- - seq, nonce: a job's primary key, and a random number per fetch. Together they identify a
---   reservation.
--- - fence: a delivery count that is never reset. Like `deliveries`, it is incremented when the
---   reservation ends, so that reserving need not update the job's row.
--- - details: a job's error, history and result, in the table job_detail.
--- - attachments: named values that are stored with a job, such as the signals sent to it.
--- - successor: a job that waits for this job to release its unique key.
--- - admission: flags which record that the job counts against its group's limits. Such a job has an
---   even rank (sort key), which puts it first in its priority. `rank | 1` undoes that.
--- - journal: the table through which limits and flows learn of changes. journal_changes() reports
---   that a job loses its admission flags, except kept_flags, and reports the event of a flow's
---   member (job.journaled).
+-- A job has a row in `job`, whose primary key is `seq`. Until it ends, it also has a small row in
+-- the table for its state: ready, delayed, blocked, reserved, or rescued (taken back from a worker
+-- whose lease expired). A reservation is identified by seq and `nonce`, a random number per fetch.
+-- Settling deletes the row in `reserved`, updates `job`, and inserts the row for the next state.
+--
+-- Three optional features add to this. For a plain job, their statements do nothing.
+--
+-- - Limits. A job with a group is blocked until its limits admit it. While job.admission is not 0,
+--   the job counts against them. journal_changes() tells the limits that it no longer does. It
+--   reads the old value, so it comes before the UPDATE that clears the column.
+-- - Chains and batches. For their jobs (job.journaled), the same call reports JOB_EVENT_DONE or
+--   JOB_EVENT_DEAD. With JOB_EVENT_NONE, the call concerns only limits.
+-- - Unique keys. job.successor is a duplicate that waits for this job to release its key.
+--   promote_successors() passes the key on.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -55,6 +56,7 @@ BEGIN
         UPDATE @.job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
 
     WHEN {OP_FREE_KEY} THEN
+        -- `predecessor` is NULL as long as the job owns its unique key.
         UPDATE @.job j SET predecessor = {KEY_RELEASED}
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
         IF successor_seq IS NOT NULL THEN
@@ -62,6 +64,8 @@ BEGIN
         END IF;
 
     WHEN {OP_STARTED} THEN
+        -- Keep all admission flags (~0) and add one. The call returns false if that changes
+        -- nothing, as for a job without limits.
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
             kept_flags => ~0, added_flags => {ADMISSION_STARTED})
         THEN
@@ -72,19 +76,34 @@ BEGIN
 END $$;
 
 -- Returns the elements of `items` that belong to the wanted jobs. `items` has one element per
--- element of `seqs`. If a job occurs twice, its first element counts.
+-- element of `seqs`: the items [a, b, c] of the jobs [7, 8, 9] give [a, c] for the jobs [7, 9]. If
+-- a job occurs twice, its first element counts.
 CREATE OR REPLACE FUNCTION @.items_of_jobs(items anyarray, seqs bigint[], wanted bigint[])
 RETURNS anyarray LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
 -- Applies the outcome `op` to a series: jobs of one queue and one fetch, whose settlements differ
--- only in their delays and details. The arrays have one element per job. The number of statements
--- does not depend on the number of jobs. Returns the accepted jobs, or NULL if there are none.
+-- only in the array parameters, which have one element per job. The number of statements does not
+-- depend on the number of jobs. Returns the accepted jobs, or NULL if there are none.
 --
--- keep_ms is how long an ended job is retained. With 0, a done job is deleted now and a dead one
--- never. `awaits` says that a retry's delay is the timeout of a wait for the attachment
--- job.awaited.
+-- The parameters, and the outcomes that use them:
+--
+--   history_entries, results, errors   all: the "details", which are stored in job_detail
+--   keep_ms                            done, dead: how long the job is retained. With 0, a done job
+--                                      is deleted now, and a dead one never.
+--   drop_body                          done: discard the payload and the attachments (stored steps
+--                                      and signals)
+--   dead_reason                        dead: why the job has died
+--   new_failures to new_snoozed_for    dead, retry: the job's counters, as the worker computed them
+--   delays_ms                          retry: the time until the next attempt
+--   awaits                             retry: the job waits for something, such as a signal, and
+--                                      the delay is the timeout
+--   new_header, new_body, new_rank     retry: a new payload and priority, or a NULL new_body
+--   new_group                          retry, block: a new group, or NULL
+--
+-- Every outcome increments `deliveries` and `fence` (the same count, but never reset). Counting the
+-- delivery here saves an update of the job's row when it is reserved.
 CREATE OR REPLACE FUNCTION @.settle_series(
     worker_key int, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint,
     keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false,
@@ -102,10 +121,11 @@ DECLARE
     adds_detail boolean := num_nonnulls(history_entries[1], errors[1], results[1]) > 0;
     queue_name text;
     accepted bigint[];
-    -- What the UPDATE of `job` returned. changed.seqs lacks any job whose row was deleted manually.
+    -- A summary of the updated jobs. Each branch of step 2 selects the fields that it needs, and
+    -- always `seqs`, which lacks any job whose row was deleted manually.
     changed record;
 BEGIN
-    -- End those reservations that the worker still has.
+    -- Step 1: end those reservations that the worker still has.
     WITH deleted AS (
         DELETE FROM @.reserved r
         WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
@@ -123,9 +143,11 @@ BEGIN
         seqs := accepted;
     END IF;
 
+    -- Step 2: move the jobs to their next state.
     CASE op
     WHEN {OP_DONE} THEN
         PERFORM @.journal_changes(seqs, {JOB_EVENT_DONE}, results => results);
+        -- If the queue has a maximum size, make room for new jobs.
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
         IF keep_ms <= 0 THEN
             PERFORM @.delete_jobs(seqs, now_ms);
@@ -151,6 +173,7 @@ BEGIN
         WITH updated AS (
             UPDATE @.job j SET
                 state = {DEAD}, died_at = now_ms, cancel = NULL, rescued = false, admission = 0,
+                -- `cancel` is set if someone asked to cancel the job while it was running.
                 reason = CASE WHEN j.cancel > 0 THEN {REASON_CANCELLED} ELSE dead_reason END,
                 keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
@@ -163,12 +186,14 @@ BEGIN
             array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors,
             count(*) FILTER (WHERE u.reason = {REASON_CANCELLED}) AS cancelled
         INTO changed FROM updated u;
+        -- Dead jobs still count towards the queue's maximum size, unless they were cancelled.
         IF changed.cancelled > 0 THEN
             PERFORM @.free_capacity(queue_name, changed.cancelled);
         END IF;
 
     WHEN {OP_RETRY} THEN
-        -- A framework can give the retry a new payload, priority and group.
+        -- A framework can give the retry a new payload, priority and group. A job that changes its
+        -- group no longer counts against the limits of the old one.
         IF new_body IS NOT NULL THEN
             IF new_group IS NOT NULL THEN
                 PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
@@ -179,12 +204,16 @@ BEGIN
                 group_name = coalesce(new_group, j.group_name)
             WHERE j.seq = ANY (seqs);
         END IF;
-        -- A job of a group that runs in order keeps its turn while it waits for the retry.
+        -- While the job waits for its retry, it does not count against limits. It keeps only
+        -- ADMISSION_ORDERED, so that the later jobs of an ordered group cannot overtake it.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
+        -- Each job becomes delayed if it is not due yet. A job that is due becomes blocked if it
+        -- has a group, and otherwise ready.
         WITH updated AS (
             UPDATE @.job j SET
                 -- A job with a cancel request is delivered at once, so that a worker cancels it.
-                -- So is a job whose awaited attachment has been written.
+                -- So is a job whose signal arrived between the start of its wait and this
+                -- settlement. The sender has then cleared j.awaited.
                 available_at = now_ms + CASE
                     WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
                     ELSE greatest(delays_ms[array_position(seqs, j.seq)], 0) END,
@@ -192,6 +221,8 @@ BEGIN
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
                 snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for, rescued = false,
+                -- `rank` is the sort key. Each priority has an even rank for admitted jobs, which
+                -- run first, and the next odd one for the others. `| 1` selects the odd one.
                 admission = j.admission & {ADMISSION_ORDERED}, rank = j.rank | 1,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
@@ -214,6 +245,7 @@ BEGIN
         IF changed.to_block IS NOT NULL THEN
             PERFORM @.block_jobs(changed.to_block);
         END IF;
+        -- Wake idle workers for the due jobs, and tell them when the first delayed job is due.
         IF changed.due_count > 0 THEN
             PERFORM @.notify_queue(queue_name, now_ms, now_ms, changed.due_count);
         END IF;
@@ -222,6 +254,7 @@ BEGIN
         END IF;
 
     WHEN {OP_REQUEUE} THEN
+        -- Each job returns to the table from which it was fetched, `ready` or `rescued`.
         WITH updated AS (
             UPDATE @.job j SET
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
@@ -239,13 +272,15 @@ BEGIN
         )
         SELECT array_agg(u.seq) AS seqs, bool_or(u.rescued) AS any_rescued
         INTO changed FROM updated u;
-        -- Not every worker accepts rescued jobs at all times, so they wake all workers.
+        -- Wake one worker per job. For rescued jobs, wake all (a NULL job_count), because the one
+        -- that is chosen might not accept a rescued job at the moment.
         PERFORM @.notify_queue(queue_name, now_ms, now_ms,
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN {OP_BLOCK} THEN
-        -- A job that changes its group gives up its admission in the old one here. Otherwise
-        -- block_jobs() does that, and puts a job that was admitted at the front of its group.
+        -- block_jobs() ends a job's admission, and puts a job that had one at the front of its
+        -- group. A job that changes its group was admitted by the old one, so its admission must
+        -- end before the change.
         IF new_group IS NOT NULL THEN
             PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
         END IF;
@@ -260,7 +295,7 @@ BEGIN
         PERFORM @.block_jobs(seqs);
     END CASE;
 
-    -- Store the details: each job's history entry, error and result.
+    -- Step 3: store the details, which are each job's history entry, error and result.
     IF adds_detail THEN
         PERFORM @.append_history(seqs, history_entries, errors, results);
         -- Leave no details behind for jobs that no longer exist.
@@ -269,6 +304,7 @@ BEGIN
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
         END IF;
     END IF;
+    -- Step 4: wake the clients that wait for ended jobs, and pass the jobs' unique keys on.
     IF op IN ({OP_DONE}, {OP_DEAD}) THEN
         PERFORM @.notify_jobs_ended(changed.ids, now_ms);
         IF changed.successors IS NOT NULL THEN
@@ -278,10 +314,14 @@ BEGIN
     RETURN changed.seqs;
 END $$;
 
--- Applies settlements in order, and returns the reservations of the accepted ones. Each settlement
--- has FIELD_COUNT elements of `numbers`, and one of each array from `errors` to new_bodies. The
--- loop collects settlements up to one with FIELD_ENDS_SERIES, and applies them together. The hook_
--- arrays describe the jobs that run `failed` callbacks, which are pushed for accepted settlements.
+-- Applies settlements in order, and returns the reservations of the accepted ones.
+--
+-- Each settlement has FIELD_COUNT elements of `numbers`, and one of each array from `errors` to
+-- new_bodies. The caller has divided the settlements into series, and marked the last of each with
+-- FIELD_ENDS_SERIES. The loop collects a series in the series_ variables, and then applies it.
+--
+-- A dead job's `failed` callback runs as a job of its own. hook_numbers and hook_strings describe
+-- those jobs, each of which is pushed only if its settlement is accepted.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
     results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[],
@@ -299,6 +339,7 @@ DECLARE
     job_nonce bigint;
     op bigint;
     accepted bigint[];
+    -- The values of i whose settlements were accepted, for push_failure_hooks().
     accepted_positions int[];
     requeued bigint[];
 BEGIN
@@ -314,6 +355,7 @@ BEGIN
         job_nonce := numbers[base + {FIELD_NONCE}];
         op := numbers[base + {FIELD_OP}];
         IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
+            -- Such a series consists of one job.
             accepted := CASE WHEN @.update_reserved_job(
                 worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
         ELSE
@@ -338,7 +380,8 @@ BEGIN
         END IF;
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
-                -- If a job occurs twice in the series, its first settlement counts.
+                -- Convert positions in the series, which ends at i, to positions in the call. If a
+                -- job occurs twice in the series, its first settlement counts.
                 accepted_positions := accepted_positions || ARRAY(
                     SELECT i - cardinality(series_seqs) + array_position(series_seqs, a)
                     FROM unnest(accepted) a);
@@ -358,8 +401,8 @@ BEGIN
     IF accepted_positions IS NOT NULL THEN
         PERFORM @.push_failure_hooks(accepted_positions, hook_numbers, hook_strings);
     END IF;
-    -- Requeued jobs return to their old positions, so workers must scan these queues from the
-    -- start.
+    -- A worker resumes scanning a queue after the last job that it took, and would miss a job that
+    -- has returned to an earlier position. A new scan epoch makes it scan from the start.
     IF requeued IS NOT NULL THEN
         PERFORM @.advance_scan_epoch(ARRAY(
             SELECT j.queue FROM @.job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
@@ -367,7 +410,7 @@ BEGIN
 END $$;
 
 -- The fast path for completed jobs that are not retained. Returns the accepted ones.
--- done_results is NULL if no job has a result. Only the journal keeps the results.
+-- done_results is NULL if no job has a result. A result is kept only for a job's chain or batch.
 CREATE OR REPLACE FUNCTION @.complete_many(
     worker_key int, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[],
     OUT seqs bigint[], OUT nonces bigint[]
@@ -377,8 +420,8 @@ DECLARE
     completed record;
     deleted_count bigint;
 BEGIN
-    -- Jobs of one fetch share a nonce. Joining `reserved` to the arrays instead would take
-    -- quadratic time whenever the table was analyzed while it was empty.
+    -- End the reservations with one DELETE per fetch (nonce). A single join of `reserved` to the
+    -- arrays would take quadratic time whenever the table was analyzed while it was empty.
     FOR batch IN
         SELECT u.nonce, array_agg(u.seq) AS members
         FROM unnest(done_seqs, done_nonces) u(seq, nonce) GROUP BY u.nonce
@@ -403,7 +446,8 @@ BEGIN
         AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN
-        -- If the call repeats a settlement, the first one counts.
+        -- Report the accepted jobs with their results, in the order of the call. If a job occurs
+        -- twice, its first result counts.
         PERFORM @.journal_changes(array_agg(s.seq ORDER BY s.ordinal), {JOB_EVENT_DONE},
             results => array_agg(s.result ORDER BY s.ordinal))
         FROM (
@@ -423,14 +467,15 @@ CREATE OR REPLACE FUNCTION @.done(
 ) RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
-    -- find_worker() could lock the worker's row, which would block its heartbeat until the commit.
+    -- The usual find_worker() could lock the worker's row, and so block the worker's heartbeat
+    -- until the application commits.
     worker_key int := (SELECT w.key FROM @.worker w WHERE w.id = worker_id);
 BEGIN
-    -- Notify even if no worker is idle now: one that could run the successor may become idle before
-    -- the commit.
+    -- settle_series() notifies only the workers that are idle now, but another may become idle
+    -- before the application commits. Therefore always notify if the job's end creates work: a
+    -- successor to run, or (in the second statement) a journal entry to process.
     PERFORM @.notify({NOTIFY_DELAYED} || j.queue)
     FROM @.job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
-    -- The same holds for a worker that could process the job's journal entry.
     PERFORM @.notify_queue(j.queue, now_ms, now_ms, always => true)
     FROM @.job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
     IF @.settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE}, keep_ms,
