@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes expired results, old dead jobs, and failure-hook jobs (internal jobs that run a dead
- * job's `failed` callback) that no worker has run.
+ * Deletes expired results, old dead jobs, and leftover failure-hook jobs.
+ *
+ * When a job becomes dead, a "failure-hook job" is pushed to run its `failed` callback. Each queue
+ * has an internal hook queue for these jobs, where they remain if no worker runs them.
  */
 #include "api/admin/prune.h"
 
@@ -33,6 +35,9 @@ static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice q
         .queue = jobq__failure_hook_queue(buffer, queue), .state = JOBQ_READY, .limit = limit};
 }
 
+/* Deletes a few hook jobs that have waited for a day, and ignores errors. An application that
+ * reserves jobs by hand has no worker to run its hook jobs, so each of its dead jobs triggers
+ * this. */
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
 {
     char buffer[JOBQ__QUEUE_SIZE];
@@ -50,20 +55,31 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
     jobq__error_clear();
 }
 
-/* Deletes the page's "orphans": the failure-hook jobs whose dead job no longer exists. They contain
- * its error message, which should not outlive it. */
+/* Looks for the dead job that a hook job belongs to. Returns JOBQ_ENOTFOUND if it is gone, another
+ * error code, or 0 if it exists or the hook job is unreadable. */
+static int check_dead_job_exists(jobq__store *store, const jobq_record *hook)
+{
+    const jobq_slice any_queue = {0};
+    jobq_batch memory = {0};
+    jobq__dead_job dead_job = {0};
+    int rc = 0;
+
+    if (jobq__failure_hook_read(hook->body, &memory.arena, &dead_job))
+        rc = jobq__store_find(store, any_queue, dead_job.id, &memory);
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+/* Deletes the page's "orphans": the hook jobs whose dead job no longer exists. A hook job has a
+ * copy of the error message, which should be deleted along with the dead job. */
 static int delete_orphans_of_page(void *store, const jobq_batch *page)
 {
     int rc = 0;
 
     for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
-        jobq_batch found = {0};
-        jobq__dead_job dead_job = {0};
-
-        if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
-            rc = jobq__store_find(store, jobq__slice(NULL, 0), dead_job.id, &found);
-        jobq__batch_free(&found);
-        rc = rc == JOBQ_ENOTFOUND ? delete_hook_job(store, hook->id) : rc;
+        rc = check_dead_job_exists(store, hook);
+        if (rc == JOBQ_ENOTFOUND)
+            rc = delete_hook_job(store, hook->id);
     }
     return rc;
 }
@@ -84,6 +100,8 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
 
     if (name)
         return delete_orphaned_hooks(store, jobq__slice_text(name));
+
+    /* The list includes hook queues, whose names must be mapped back to their ordinary queues. */
     rc = jobq__store_all_queues(store, &queues);
     for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
         rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(listed->queue));
@@ -91,8 +109,9 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
     return rc;
 }
 
-/* Deletes the expired jobs and flows (chains, batches and graphs). The store's maintenance could
- * also requeue the jobs of dead workers, but that is left to other workers. */
+/* Deletes the expired jobs and flows (chains, batches and graphs). It does not requeue the jobs of
+ * dead workers, as a worker's maintenance would. jobq__count_if_failed returns its second argument,
+ * after counting an error in the queue's statistics. */
 static int purge_expired(jobq_queue *queue)
 {
     jobq_maintenance maintenance;
@@ -105,22 +124,27 @@ static int purge_expired(jobq_queue *queue)
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 
-/* `deletion`, unless NULL, is an action that also deletes the jobs that match `filter`. */
+/* Deletes expired data, then the jobs that match `filter` if `deletion` is not NULL, then
+ * orphans. */
 int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion)
 {
-    const bool dry_run = deletion && deletion->dry_run;
     int rc;
 
     jobq__error_clear();
-    rc = dry_run ? 0 : purge_expired(queue);
+    if (deletion && deletion->dry_run)
+        return jobq_queue_apply(queue, filter, deletion);
+
+    rc = purge_expired(queue);
     if (rc == 0 && deletion)
         rc = jobq_queue_apply(queue, filter, deletion);
-    /* JOBQ_EINCOMPLETE means that the deletion has skipped some jobs. The hooks of the others must
-     * still be deleted, and jobq__action_result then reports that error again. */
-    if ((rc < 0 && rc != JOBQ_EINCOMPLETE) || dry_run)
+    /* JOBQ_EINCOMPLETE means that some jobs were skipped. The deleted ones may still leave
+     * orphans. */
+    if (rc < 0 && rc != JOBQ_EINCOMPLETE)
         return rc;
+
     rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
-    if (rc == 0)
-        jobq__error_clear();
-    return rc == 0 && deletion ? jobq__action_result(deletion) : rc;
+    if (rc != 0)
+        return rc;
+    jobq__error_clear();
+    return deletion ? jobq__action_result(deletion) : 0; /* JOBQ_EINCOMPLETE if jobs were skipped */
 }

@@ -7,11 +7,14 @@
  * when workers process the events (such as "job done") and timers of the queues that it uses. An
  * unfinished flow that has not changed for IDLE_MS is stalled in these cases:
  *
- * - One of its queues has unprocessed events and no worker.
- * - Its queues have no jobs, and one of them has a due timer and no worker.
- * - Its queues have no jobs, events or due timers, so nothing could advance it.
+ * 1. One of its queues has unprocessed events and no worker.
+ * 2. Its queues have no jobs, and one of them has a due timer and no worker.
+ * 3. Its queues have no jobs, events or due timers, so nothing could advance it.
  *
  * Only the queues are examined, so the cost does not depend on the number of jobs.
+ *
+ * Records are read through a jobq__txn, which keeps the first error: jobq__txn_fail stores a
+ * negative result in txn->error, and later reads find nothing. The error is reported at the end.
  */
 #include <stdarg.h>
 
@@ -40,11 +43,16 @@ typedef struct queue_state {
     bool is_due;     /* a timer is due, or a message for another queue is unsent */
 } queue_state;
 
+typedef struct {
+    bool has_any; /* waiting or reserved */
+    bool has_reserved;
+} job_presence;
+
 /* The check of one home queue. */
 typedef struct {
     jobq__txn txn;
     const jobq_workers *workers;
-    queue_state *queues;
+    queue_state *queues; /* a cache of the queues that have been read */
     void (*found)(void *user_data, const jobq_finding *finding);
     void *user_data;
     int problems;
@@ -100,81 +108,102 @@ static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
     return list.last.p != NULL;
 }
 
-/* Finds out cheaply whether the queue has reserved jobs, or else any waiting ones. The result is
- * not exact: 1 stands for "some", and `ready` for any waiting state. Only a queue that seems empty
- * is really counted, because a job that changes its state between two probes escapes both. */
-static jobq_counts probe_jobs(jobq__txn *txn, jobq_slice queue)
+/* Finds out whether the queue has jobs. Asking for one job of each state is cheap, but misses a job
+ * that goes from ready to reserved in between. A queue that seems empty is therefore counted. */
+static job_presence probe_jobs(jobq__txn *txn, jobq_slice queue)
 {
     jobq_counts counts = {0};
 
     if (has_job(txn, queue, JOBQ_RESERVED))
-        counts.reserved = 1;
-    else if (has_job(txn, queue, JOBQ_READY) || has_job(txn, queue, JOBQ_DELAYED) ||
-             has_job(txn, queue, JOBQ_BLOCKED))
-        counts.ready = 1;
-    else if (!txn->error)
+        return (job_presence){.has_any = true, .has_reserved = true};
+    if (has_job(txn, queue, JOBQ_READY) || has_job(txn, queue, JOBQ_DELAYED) ||
+        has_job(txn, queue, JOBQ_BLOCKED))
+        return (job_presence){.has_any = true};
+
+    if (!txn->error)
         jobq__txn_fail(txn, jobq__store_counts(txn->store, queue, &counts));
-    return counts;
+    return (job_presence){
+        .has_any = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
+        .has_reserved = counts.reserved > 0,
+    };
 }
 
-/* Returns the state of a queue, which is cached in `check`, or NULL after an error. The events are
- * read after the jobs, so that a job which ends in between is seen as one or the other. */
-static const queue_state *read_queue(health_check *check, jobq_slice name)
+/* Returns NULL after an error. The events are read after the jobs, so that a job which ends in
+ * between is seen either as a job or as its "job done" event. */
+static queue_state *read_queue_state(jobq__txn *txn, const jobq_workers *workers, jobq_slice name)
 {
-    jobq__txn *txn = &check->txn;
-    jobq_kv_read read = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
-    jobq_counts counts;
-    queue_state *state = check->queues;
+    const job_presence jobs = probe_jobs(txn, name);
+    jobq_kv_read events = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
+    queue_state *state;
 
-    while (state && !jobq__slice_equal(state->name, name))
-        state = state->next;
-    if (state || txn->error)
-        return state;
-
-    counts = probe_jobs(txn, name);
     if (!txn->error)
-        jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &read));
+        jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &events));
     state = txn->error ? NULL : jobq__txn_alloc(txn, sizeof(*state));
     if (!state)
         return NULL;
 
     *state = (queue_state){
-        .next = check->queues,
         .name = name,
-        .is_served = jobq__is_served(check->workers, name, counts.reserved > 0),
-        .has_jobs = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
-        .has_events = read.entry_count > 0,
-        .is_due = read.wake_at_ms > 0 && read.wake_at_ms <= read.now_ms + SOON_MS};
-    check->queues = state;
+        .is_served = jobq__is_served(workers, name, jobs.has_reserved),
+        .has_jobs = jobs.has_any,
+        .has_events = events.entry_count > 0,
+        .is_due = events.wake_at_ms > 0 && events.wake_at_ms <= events.now_ms + SOON_MS,
+    };
     return state;
 }
 
-/* Applies the rules in the file's header to the home queue and the members' queues. If the flow is
- * stalled, *waits_for_out is the queue that needs a worker, or a NULL slice if none would help. */
+/* Like read_queue_state, but reads each queue only once. */
+static const queue_state *cached_queue_state(health_check *check, jobq_slice name)
+{
+    queue_state *state;
+
+    for (const queue_state *cached = check->queues; cached; cached = cached->next)
+        if (jobq__slice_equal(cached->name, name))
+            return cached;
+    if (check->txn.error)
+        return NULL;
+
+    state = read_queue_state(&check->txn, check->workers, name);
+    if (state) {
+        state->next = check->queues;
+        check->queues = state;
+    }
+    return state;
+}
+
+/* Looks for the three cases of the file's header in the home queue and the queues of the flow's
+ * jobs. If the flow is stalled, *waits_for_out is the queue that needs a worker, or a NULL slice in
+ * case 3. */
 static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
                        jobq_slice *waits_for_out)
 {
-    jobq_slice names = summary->queues, name = check->txn.queue;
+    jobq_slice name = check->txn.queue, remaining_names = summary->queues;
+    jobq_slice unserved_due_queue = {0};
     bool has_jobs = false, has_pending_work = false;
 
     *waits_for_out = jobq__slice(NULL, 0);
     do {
-        const queue_state *state = read_queue(check, name);
+        const queue_state *state = cached_queue_state(check, name);
 
         if (!state)
             return false;
-        if (!state->is_served && (state->has_events || state->is_due))
+        if (!state->is_served && state->has_events) { /* case 1 */
             *waits_for_out = name;
-        if (!state->is_served && state->has_events)
             return true;
+        }
+        if (!state->is_served && state->is_due)
+            unserved_due_queue = name;
         has_jobs |= state->has_jobs;
         has_pending_work |= state->has_events || state->is_due;
-    } while (jobq__flow_next_queue(&names, &name));
+    } while (jobq__flow_next_queue(&remaining_names, &name));
+
     if (has_jobs)
         return false;
-    if (waits_for_out->p)
+    if (unserved_due_queue.p) { /* case 2 */
+        *waits_for_out = unserved_due_queue;
         return true;
-    /* A flow that is not sealed is still receiving members from its creator. */
+    }
+    /* Case 3. Until a flow is sealed, its creator can still advance it by adding jobs. */
     return !has_pending_work && summary->is_sealed;
 }
 
@@ -189,7 +218,7 @@ typedef struct {
 static void report_unchanged(health_check *check, const suspect *suspects, size_t count)
 {
     jobq__flow_summary summary;
-    jobq__txn again;
+    jobq__txn again; /* check->txn would return its cached summaries */
 
     jobq__txn_init(&again, check->txn.store, check->txn.queue);
     for (size_t i = 0; i < count; i++)
@@ -246,8 +275,8 @@ static void check_unfinished(health_check *check)
 
 /* ---- damaged and expired flows --------------------------------------------------------------- */
 
-/* Reports the flows in which a worker has met a damaged record. It has left a key for each, whose
- * value names that record. */
+/* A worker that cannot decode one of a flow's records writes a DAMAGED_FLOW key, whose value says
+ * which record it was. This reports each such key. */
 static void check_damaged(health_check *check)
 {
     const jobq_kv_range page = read_ids(&check->txn, JOBQ__KEY_DAMAGED_FLOW);
@@ -287,6 +316,8 @@ static void check_expired(health_check *check)
                "has expired, but no worker has deleted it");
 }
 
+/* A timer deletes each expired flow, but only workers fire timers. Where such a timer is overdue,
+ * this processes the queue's events and timers as a worker would. */
 int jobq__flows_prune(jobq__store *store)
 {
     jobq_batch homes = {0};
@@ -308,7 +339,8 @@ int jobq__flows_prune(jobq__store *store)
 /* ---- entry point ----------------------------------------------------------------------------- */
 
 /* Reports the last error as a finding, so that one unreadable queue does not hide the others.
- * Returns an error code instead if the whole store is down, which reading its clock tests. */
+ * If even the store's clock cannot be read, the whole store is down, and this returns that
+ * error. */
 static int report_unchecked(health_check *check)
 {
     char text[1024];

@@ -2,9 +2,15 @@
  *
  * Transactions, and the retry loop around every operation of the driver.
  *
- * When a statement fails, client/error.c sets store->should_retry if the error is transient, and
- * store->broken if the connection must be closed. store->in_doubt tells it that a commit is under
- * way, so that a lost reply leaves the outcome unknown.
+ * When a statement fails, client/error.c classifies the error. It reads two fields of the store:
+ *
+ *     in_doubt        a commit is under way, so a lost reply leaves the outcome unknown
+ *     report_unknown  the caller wants such an outcome reported as JOBQ_EUNKNOWN
+ *
+ * It sets two others, on which the retry loop acts:
+ *
+ *     should_retry    the error is transient, such as a deadlock
+ *     broken          the connection must be closed
  */
 #include <stdio.h>
 #include <time.h>
@@ -18,8 +24,11 @@ enum { MAX_RETRIES = 12, FEW_RETRIES = 4, SHORT_TRANSACTION_IDLE_S = 3 };
 
 int jobq__mysql_begin(mysql_store *store)
 {
-    const int rc = store->in_transaction ? 0 : jobq__mysql_query(store, "START TRANSACTION");
+    int rc;
 
+    if (store->in_transaction)
+        return 0;
+    rc = jobq__mysql_query(store, "START TRANSACTION");
     store->in_transaction = rc == 0;
     return rc;
 }
@@ -37,7 +46,7 @@ int jobq__mysql_begin_short(mysql_store *store)
     return jobq__mysql_query(store, sql);
 }
 
-/* Restores wait_timeout and autocommit. The latter commits the transaction if it is still open. */
+/* Restores wait_timeout and autocommit. Turning autocommit on commits any open transaction. */
 static int end_short_transaction(mysql_store *store)
 {
     char sql[sizeof(SQL_SHORT_TRANSACTION_COMMIT) + 16];
@@ -45,12 +54,13 @@ static int end_short_transaction(mysql_store *store)
 
     snprintf(sql, sizeof(sql), SQL_SHORT_TRANSACTION_COMMIT, MYSQL_SERVER_IDLE_S);
     rc = jobq__mysql_query(store, sql);
-    store->has_short_timeout = rc < 0;
+    store->has_short_timeout = rc < 0; /* after a failure, the rollback must restore it */
     return rc;
 }
 
-/* Inserts the job events that the transaction has collected (journal.c), and commits. After a
- * failure the transaction still counts as open, so that it is rolled back. */
+/* Commits, after inserting the events (such as "job done") that the transaction has buffered in
+ * store->journal. After a failure the transaction still counts as open, so that it is rolled
+ * back. */
 int jobq__mysql_commit(mysql_store *store)
 {
     int rc = jobq__mysql_flush_journal(store);
@@ -86,6 +96,7 @@ void jobq__mysql_roll_back(mysql_store *store)
     store->should_retry = should_retry;
 }
 
+/* Gives a long operation, such as a migration, another read_timeout for its next statements. */
 void jobq__mysql_restart_deadline(mysql_store *store)
 {
     store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
@@ -94,22 +105,27 @@ void jobq__mysql_restart_deadline(mysql_store *store)
 static int run_attempt(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
                        void *context)
 {
-    int rc = flags & MYSQL_ANY_SCHEMA ? 0 : jobq__mysql_check_schema(store);
+    const bool needs_current_schema = !(flags & MYSQL_ANY_SCHEMA);
+    int rc = needs_current_schema ? jobq__mysql_check_schema(store) : 0;
 
+    /* Work that checks leases needs the server's start time, because a restart extends them. */
     if (rc == 0 && (flags & MYSQL_NEEDS_SERVER_START))
         rc = jobq__mysql_load_server_start(store);
     if (rc == 0 && (flags & MYSQL_TRANSACTION))
         rc = jobq__mysql_begin(store);
-    rc = rc ? rc : work(store, context);
+    if (rc == 0)
+        rc = work(store, context);
     if (rc < 0)
         return rc;
     return store->in_transaction ? jobq__mysql_commit(store) : 0;
 }
 
+/* Cleans up after a successful or failed attempt. After a commit, there is nothing to roll back. */
 static void end_attempt(mysql_store *store)
 {
     jobq__mysql_roll_back(store);
-    store->in_doubt = store->no_wait = false;
+    store->in_doubt = false;
+    store->no_wait = false; /* the work may have turned off waiting for row locks */
     jobq__batch_free(&store->scratch);
     if (store->broken)
         jobq__mysql_disconnect(store);
@@ -150,12 +166,17 @@ int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_s
 
         store->should_retry = false;
         rc = jobq__mysql_connect(store);
-        if (retries == 0) /* the first connection attempt has its own timeout */
+        /* Connecting has its own timeout. All attempts share one deadline, which counts from the
+         * end of the first connect. */
+        if (retries == 0)
             deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
         store->deadline_us = deadline_us;
-        rc = rc ? rc : run_attempt(store, flags, work, context);
+        if (rc == 0)
+            rc = run_attempt(store, flags, work, context);
         end_attempt(store);
-        if (rc == 0 || !store->should_retry || retries == max_retries || !back_off(store, retries))
+        if (rc == 0 || !store->should_retry || retries == max_retries)
+            return rc;
+        if (!back_off(store, retries))
             return rc;
     }
 }
@@ -179,6 +200,7 @@ static int run_single_query(mysql_store *store, void *context)
     return rc ? rc : query->read(rows, query->out);
 }
 
+/* Runs one statement with retries. `read` copies its rows to `out`, or is NULL if it has none. */
 int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const mysql_arg *args,
                                     int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out)
 {

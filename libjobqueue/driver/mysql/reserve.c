@@ -8,8 +8,10 @@
  * `seq` is a job's primary key, and `rank` encodes its priority. A random nonce identifies each
  * reservation.
  *
- * The request (jobq_exchange) has three limits: `want` jobs, want_rescued rescued jobs among them,
- * and want_bytes of bodies unless that is 0.
+ * The worker's request (jobq_exchange) has three limits: `want` jobs, want_rescued rescued jobs
+ * among them, and want_bytes of bodies unless that is 0. A `reservation` counts what has been taken
+ * so far. The caller has read a mysql_status, which has the key of the worker's record and says
+ * whether any rescued jobs exist.
  */
 #include <jobqueue/sys/array.h>
 
@@ -41,23 +43,16 @@ reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *s
         .exchange = exchange, .status = status, .nonce_base = (int64_t)(jobq__rng_u64() >> 2) + 1};
 }
 
-int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
-                                 bool was_rescued)
+/* Copies the row's columns to `job`, with strings in `out`. Returns false if out of memory. */
+static bool read_job(const jobq__sql_rows *row, jobq_batch *out, jobq_record *job)
 {
-    const int64_t seq = row->integer(row, JOB_SEQ);
-    jobq_batch *out = reserved->exchange->out;
-    jobq_record *job = jobq_batch_add(out);
-
-    if (!job || !row->copy(row, JOB_ID, out, &job->id) ||
-        !row->copy(row, JOB_NAME, out, &job->name) ||
+    if (!row->copy(row, JOB_ID, out, &job->id) || !row->copy(row, JOB_NAME, out, &job->name) ||
         !row->copy(row, JOB_UNIQUE_KEY, out, &job->unique) ||
         !row->copy(row, JOB_GROUP, out, &job->group) ||
         !row->copy(row, JOB_HEADER, out, &job->header) ||
         !row->copy(row, JOB_BODY, out, &job->body))
-        return jobq__error_nomem();
-    job->queue = queue;
-    job->was_rescued = was_rescued;
-    job->state = JOBQ_RESERVED;
+        return false;
+
     job->priority = jobq__sql_priority(row->integer(row, JOB_RANK));
     job->available_at_ms = row->integer(row, JOB_AVAILABLE_AT);
     job->version = (int32_t)row->integer(row, JOB_VERSION);
@@ -67,14 +62,38 @@ int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *ro
     job->tracked = row->integer(row, JOB_TRACKED);
     job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
-    /* Attachments hold the progress saved by earlier deliveries, which the fence counts. The flag
-     * is therefore not reported on the first delivery. */
+    /* Attachments matter here only as the progress that an earlier run has saved. `fence` counts
+     * all deliveries so far, so 0 means that there was no earlier run. */
     job->has_attachments = job->fence > 0 && row->integer(row, JOB_HAS_ATTACHMENTS);
+    return true;
+}
+
+/* Whether the job's end must be written to the journal, a table of events, for example to free a
+ * place in its group's concurrency limit or to advance its batch. The lease token carries this
+ * flag, so that acknowledging a job does not require reading it first. */
+static bool uses_journal(const jobq_record *job)
+{
+    return job->group.p || job->journaled;
+}
+
+/* Appends the row's job to the exchange's output, as it will be once it is marked as reserved. */
+int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
+                                 bool was_rescued)
+{
+    const int64_t seq = row->integer(row, JOB_SEQ);
+    jobq_batch *out = reserved->exchange->out;
+    jobq_record *job = jobq_batch_add(out);
+
+    if (!job || !read_job(row, out, job))
+        return jobq__error_nomem();
+    job->queue = queue;
+    job->was_rescued = was_rescued;
+    job->state = JOBQ_RESERVED;
     /* The row was read before the UPDATE that increments these two counters. */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
-    /* The token also notes whether the job's outcome must be reported to a limit or workflow. */
-    job->token = jobq__sql_token(seq, reserved->nonce_base + seq, job->group.p || job->journaled);
+    job->token = jobq__sql_token(seq, reserved->nonce_base + seq, uses_journal(job));
+
     reserved->count++;
     reserved->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
     reserved->rescued_count += was_rescued;
@@ -108,8 +127,21 @@ static bool wants_more(const reservation *reserved)
 {
     const jobq_exchange *exchange = reserved->exchange;
 
-    return reserved->count < exchange->want && (reserved->count == 0 || exchange->want_bytes == 0 ||
-                                                reserved->bytes < exchange->want_bytes);
+    if (reserved->count >= exchange->want)
+        return false;
+    return reserved->count == 0 || exchange->want_bytes == 0 ||
+           reserved->bytes < exchange->want_bytes;
+}
+
+/* Whether the queues are known to have no more jobs, because no limit has cut the scans short. */
+static bool took_all_jobs(const reservation *reserved)
+{
+    const bool hit_rescued_limit = reserved->status->any_rescued &&
+                                   reserved->rescued_count >= reserved->exchange->want_rescued;
+
+    if (reserved->more_ready || hit_rescued_limit)
+        return false;
+    return wants_more(reserved);
 }
 
 /* Chooses jobs from the two scans in delivery order, and adds them to the exchange's output. */
@@ -126,6 +158,7 @@ static int merge_scans(reservation *reserved, chosen_jobs *chosen, jobq_slice qu
         if (rc < 0)
             return rc;
         chosen->seqs[reserved->count - 1] = jobq__sql_token_seq(job->token);
+        /* For a large body, the scan returns only the size. */
         if (!job->body.p && !jobq__mysql_is_null(scan->rows, JOB_BODY_SIZE))
             chosen->large[chosen->large_count++] = job;
         scan->has_row = scan->rows->next(scan->rows);
@@ -139,24 +172,25 @@ static int choose_from_queue(mysql_store *store, reservation *reserved, chosen_j
 {
     const jobq_exchange *exchange = reserved->exchange;
     const jobq_slice queue = jobq_batch_copy(exchange->out, name.p, name.n);
+    const size_t wanted = exchange->want - reserved->count;
     job_scan ready = {0}, rescued = {0};
-    int rc = queue.p ? 0 : jobq__error_nomem();
+    int rc = 0;
 
-    if (rc == 0 && reserved->status->any_rescued &&
-        reserved->rescued_count < exchange->want_rescued) {
-        const size_t allowed = exchange->want_rescued - reserved->rescued_count,
-                     wanted = exchange->want - reserved->count;
+    if (!queue.p)
+        return jobq__error_nomem();
+    if (reserved->status->any_rescued && reserved->rescued_count < exchange->want_rescued) {
+        const size_t allowed = exchange->want_rescued - reserved->rescued_count;
         const size_t limit = allowed < wanted ? allowed : wanted;
 
         rc = open_scan(store, &rescued, SQL_RESCUED_LOCK, queue, limit);
     }
-    rc =
-        rc ? rc : open_scan(store, &ready, SQL_READY_LOCK, queue, exchange->want - reserved->count);
+    if (rc == 0)
+        rc = open_scan(store, &ready, SQL_READY_LOCK, queue, wanted);
     return rc ? rc : merge_scans(reserved, chosen, queue, &ready, &rescued);
 }
 
 /* Chooses jobs from the queues in the given order. With more than two queues, one query first finds
- * those that have jobs. */
+ * the indexes of the queues that have jobs. */
 static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *chosen)
 {
     const jobq_exchange *exchange = reserved->exchange;
@@ -226,7 +260,10 @@ static int mark_reserved(mysql_store *store, const reservation *reserved, const 
                              ARGS(worker, nonce_base, int_list_arg(seqs, reserved->count)));
     if (rc < 0 || store->matched_rows == reserved->count)
         return rc;
-    store->should_retry = store->matched_rows == 0; /* the worker's record was deleted */
+
+    /* The UPDATE matches no job if the worker's record has been deleted in the meantime. A retry of
+     * the transaction creates the record again. */
+    store->should_retry = store->matched_rows == 0;
     return jobq__error_set_driver(JOBQ_EPROTO, JOBQ__RETRYABLE, "mysql", 0,
                                   "mysql: locked %zu jobs, but could reserve only %zu",
                                   reserved->count, store->matched_rows);
@@ -235,9 +272,10 @@ static int mark_reserved(mysql_store *store, const reservation *reserved, const 
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status)
 {
     reservation reserved = jobq__mysql_new_reservation(exchange, status);
-    chosen_jobs chosen = {jobq_batch_alloc(&store->scratch, exchange->want * sizeof(int64_t)),
-                          jobq_batch_alloc(&store->scratch, exchange->want * sizeof(jobq_record *)),
-                          0};
+    chosen_jobs chosen = {
+        .seqs = jobq_batch_alloc(&store->scratch, exchange->want * sizeof(int64_t)),
+        .large = jobq_batch_alloc(&store->scratch, exchange->want * sizeof(jobq_record *)),
+    };
     int rc;
 
     if (!chosen.seqs || !chosen.large)
@@ -248,10 +286,7 @@ int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_statu
     if (rc == 0 && reserved.count)
         rc = mark_reserved(store, &reserved, chosen.seqs);
 
-    /* The queues are known to be empty only if no limit has cut the scans short. */
-    exchange->exhausted =
-        !reserved.more_ready && wants_more(&reserved) &&
-        !(status->any_rescued && reserved.rescued_count >= exchange->want_rescued);
-    store->reserved_count = reserved.count;
+    exchange->exhausted = took_all_jobs(&reserved);
+    store->reserved_count = reserved.count; /* tells fast_path.c whether there is a backlog */
     return rc;
 }

@@ -16,6 +16,9 @@
  *
  * A removal omits steps 2 and 3. Any process that finds an unfinished move completes it. Each step
  * checks that the location is unchanged; if not, the operation starts again (LOCATION_CHANGED).
+ *
+ * A slice is "absent" if its pointer is NULL. jobq__txn_fail makes a transaction fail if it is
+ * given a negative code, and ignores other values.
  */
 #include "orchestration/schedules/change.h"
 
@@ -38,19 +41,18 @@ typedef struct {
     int64_t nonce;         /* distinguishes this move from a later one between the same queues */
 } schedule_location;
 
-/* The state of one call. */
-typedef struct change {
+/* One call of a public function of this file. */
+typedef struct {
     jobq__store *store;
     jobq_slice name;
     jobq_batch *memory;
-    jobq_slice entry; /* the encoded location, as it was last read or written */
+    const jobq__schedule *wanted; /* for store and restore: the new definition */
+    bool paused;                  /* for set_paused: the new state */
+    jobq__schedule *found_out;    /* for find: receives the result */
+
+    /* The location as this call last read or wrote it, encoded and decoded: */
+    jobq_slice entry;
     schedule_location location;
-    const jobq__schedule *wanted;                      /* the definition to store, or NULL */
-    bool paused;                                       /* the argument of set_paused */
-    jobq_slice new_entry;                              /* the argument of put_location */
-    void (*step)(jobq__txn *txn, struct change *self); /* what run_step is running */
-    bool is_outdated;                                  /* that step found another location */
-    jobq__schedule found;                              /* the stored schedule, as last read */
 } change;
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -141,15 +143,25 @@ static int check_location(const change *self)
     return jobq__slice_equal(entry, self->entry) ? 0 : LOCATION_CHANGED;
 }
 
+/* The part of a change that happens in one transaction. */
+typedef void step_function(jobq__txn *txn, const change *self, const void *argument);
+
+typedef struct {
+    const change *self;
+    step_function *step;
+    const void *argument;
+    bool location_changed; /* output */
+} step_call;
+
 static void run_step_in_txn(jobq__txn *txn, void *user_data)
 {
-    change *self = user_data;
-    const int rc = check_location(self);
+    step_call *call = user_data;
+    const int rc = check_location(call->self);
 
     jobq__txn_fail(txn, rc);
-    self->is_outdated = rc == LOCATION_CHANGED;
+    call->location_changed = rc == LOCATION_CHANGED;
     if (rc == 0)
-        self->step(txn, self);
+        call->step(txn, call->self, call->argument);
 }
 
 /* Runs `step` in a transaction on `queue`, unless the location has changed. Returns 0,
@@ -158,19 +170,19 @@ static void run_step_in_txn(jobq__txn *txn, void *user_data)
  * The location may still change between the check and the commit. That is safe: the other process
  * must take this queue's claim before it touches the schedule, and losing the claim makes this
  * commit fail. */
-static int run_step(change *self, jobq_slice queue, void (*step)(jobq__txn *txn, change *self))
+static int run_step(const change *self, jobq_slice queue, step_function *step, const void *argument)
 {
-    int rc;
+    step_call call = {.self = self, .step = step, .argument = argument};
+    const int rc = jobq__txn_run(self->store, queue, run_step_in_txn, &call);
 
-    self->step = step;
-    rc = jobq__txn_run(self->store, queue, run_step_in_txn, self);
-    return rc == 0 && self->is_outdated ? LOCATION_CHANGED : rc;
+    return rc == 0 && call.location_changed ? LOCATION_CHANGED : rc;
 }
 
-static void put_location(jobq__txn *txn, change *self)
+static void put_location(jobq__txn *txn, const change *self, const void *argument)
 {
-    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, self->name),
-                  self->new_entry);
+    const jobq_slice *entry = argument;
+
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, self->name), *entry);
 }
 
 /* Copies what was encoded to the call's memory, and frees the buffer. */
@@ -182,22 +194,23 @@ static int keep_encoded(change *self, jobq__buf *encoded, jobq_slice *copy_out)
     return copy_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Replaces the location that was read. One without queues is deleted. Returns like run_step. */
+/* Stores `location` in the index, or deletes the entry if `location` names no queue. Returns like
+ * run_step. */
 static int replace_location(change *self, schedule_location location)
 {
     jobq__buf encoded = {0};
+    jobq_slice new_entry = {0};
     int rc = 0;
 
-    self->new_entry = jobq__slice(NULL, 0);
     if (location.queue.p || location.old_queue.p) {
         encode_location(&encoded, location);
-        rc = keep_encoded(self, &encoded, &self->new_entry);
+        rc = keep_encoded(self, &encoded, &new_entry);
     }
 
     if (rc == 0)
-        rc = run_step(self, JOBQ__INDEX_QUEUE, put_location);
+        rc = run_step(self, JOBQ__INDEX_QUEUE, put_location, &new_entry);
     if (rc == 0) {
-        self->entry = self->new_entry;
+        self->entry = new_entry;
         self->location = location;
     }
     return rc;
@@ -230,8 +243,9 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
-static void set_paused(jobq__txn *txn, change *self)
+static void set_paused(jobq__txn *txn, const change *self, const void *argument)
 {
+    const bool paused = *(const bool *)argument;
     jobq__schedule schedule;
     int64_t old_next_ms;
 
@@ -241,11 +255,11 @@ static void set_paused(jobq__txn *txn, change *self)
         return;
     }
 
-    if (schedule.is_paused == self->paused)
+    if (schedule.is_paused == paused)
         return;
     old_next_ms = schedule.next_ms;
-    schedule.is_paused = self->paused;
-    if (!self->paused && schedule.next_ms <= txn->now_ms)
+    schedule.is_paused = paused;
+    if (!paused && schedule.next_ms <= txn->now_ms)
         restart_timing(txn, &schedule);
     put_with_timer(txn, &schedule, old_next_ms);
 }
@@ -271,8 +285,9 @@ static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b
 
 /* Stores a new definition, and keeps the existing schedule's pause, ticks and counters. During a
  * move, these come from the old queue. A changed timing starts afresh from now. */
-static void put_definition(jobq__txn *txn, const change *self, jobq__schedule schedule)
+static void put_definition(jobq__txn *txn, const change *self, const void *definition)
 {
+    jobq__schedule schedule = *(const jobq__schedule *)definition;
     jobq__schedule old = {0};
     int existed = jobq__schedule_get(txn, self->name, &old);
 
@@ -291,39 +306,44 @@ static void put_definition(jobq__txn *txn, const change *self, jobq__schedule sc
     put_with_timer(txn, &schedule, old.next_ms);
 }
 
-static void put_wanted(jobq__txn *txn, change *self)
+static void put_moved(jobq__txn *txn, const change *self, const void *argument)
 {
-    put_definition(txn, self, *self->wanted);
-}
-
-static void put_moved(jobq__txn *txn, change *self)
-{
+    const jobq_slice *encoded_definition = argument;
     jobq__schedule schedule;
 
-    if (jobq__schedule_decode(self->location.definition, &schedule))
-        put_definition(txn, self, schedule);
+    if (jobq__schedule_decode(*encoded_definition, &schedule))
+        put_definition(txn, self, &schedule);
     else
         jobq__txn_fail(txn, jobq__schedule_fail_unreadable(self->name));
 }
 
-static void stop_ticks(jobq__txn *txn, change *self)
+/* A schedule's field `held` says why it cannot push its job at present. */
+static void stop_ticks(jobq__txn *txn, const change *self, const void *unused)
 {
     jobq__schedule schedule;
 
+    (void)unused;
     if (!jobq__schedule_get(txn, self->name, &schedule))
         return;
     schedule.held = JOBQ__HELD_MOVING;
     jobq__schedule_put(txn, &schedule);
 }
 
-static void delete_schedule(jobq__txn *txn, change *self)
+static bool is_only_schedule(jobq__txn *txn, jobq_slice name)
 {
     jobq_kv_range all = jobq__schedule_range(txn, /* limit */ 2);
+
+    return jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
+           jobq__schedule_record(txn, name).p;
+}
+
+static void delete_schedule(jobq__txn *txn, const change *self, const void *unused)
+{
     jobq__schedule schedule;
 
+    (void)unused;
     /* A queue's schedules share a record of the clock, which is deleted with the last of them. */
-    if (jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
-        jobq__schedule_record(txn, self->name).p)
+    if (is_only_schedule(txn, self->name))
         jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
     if (jobq__schedule_decode(jobq__schedule_record(txn, self->name), &schedule))
         jobq__timer_cancel(txn, jobq__schedule_timer(self->name, schedule.next_ms));
@@ -340,12 +360,12 @@ static int finish_move(change *self)
     int rc = 0;
 
     if (move.queue.p) {
-        rc = run_step(self, move.old_queue, stop_ticks);
+        rc = run_step(self, move.old_queue, stop_ticks, NULL);
         if (rc == 0)
-            rc = run_step(self, move.queue, put_moved);
+            rc = run_step(self, move.queue, put_moved, &move.definition);
     }
     if (rc == 0)
-        rc = run_step(self, move.old_queue, delete_schedule);
+        rc = run_step(self, move.old_queue, delete_schedule, NULL);
     return rc ? rc : replace_location(self, (schedule_location){.queue = move.queue});
 }
 
@@ -360,8 +380,10 @@ static int move_or_remove(change *self, bool *existed_out)
 
     *existed_out = record.p != NULL;
     if (rc == 0 && self->wanted) {
+        jobq__schedule stored = {0};
+
         /* An unreadable schedule can be removed, but not moved. */
-        if (record.p && !jobq__schedule_decode(record, &self->found))
+        if (record.p && !jobq__schedule_decode(record, &stored))
             return jobq__schedule_fail_unreadable(self->name);
         move.queue = self->wanted->job.queue;
         jobq__schedule_encode(&encoded, self->wanted);
@@ -411,12 +433,13 @@ static int run_change(change self, int (*attempt)(change *self))
 
 static int try_find(change *self)
 {
-    /* The old queue is read first, because it loses the schedule after the new one has got it. */
-    int found = read_schedule(self, self->location.old_queue, &self->found);
+    /* A move writes to the new queue before it deletes from the old one. Reading the new queue
+     * first could miss the schedule in both. */
+    int found = read_schedule(self, self->location.old_queue, self->found_out);
     int rc;
 
     if (found == 0)
-        found = read_schedule(self, self->location.queue, &self->found);
+        found = read_schedule(self, self->location.queue, self->found_out);
     if (found != 0)
         return found < 0 ? found : 0;
     rc = check_location(self);
@@ -426,11 +449,12 @@ static int try_find(change *self)
 int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
                         jobq__schedule *schedule_out)
 {
-    change self = {.store = store, .name = name, .memory = memory};
+    jobq__schedule found = {0};
+    change self = {.store = store, .name = name, .memory = memory, .found_out = &found};
     const int rc = run_attempts(&self, try_find, /* writes */ false);
 
     if (rc == 0)
-        *schedule_out = self.found;
+        *schedule_out = found;
     return rc;
 }
 
@@ -483,7 +507,7 @@ int jobq__schedule_remove(jobq__store *store, jobq_slice name)
 
 static int try_set_paused(change *self)
 {
-    return self->location.queue.p ? run_step(self, self->location.queue, set_paused)
+    return self->location.queue.p ? run_step(self, self->location.queue, set_paused, &self->paused)
                                   : fail_not_found(self->name);
 }
 
@@ -492,22 +516,32 @@ int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
     return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
 }
 
+/* Whether to store a schedule again although its definition is unchanged, which clears `held`:
+ *
+ * - NOT_DECLARED: a tick waits for a worker that declares the schedule. The caller is such a
+ *   worker, and may exit before the tick's next regular retry.
+ * - MOVING: a move has stopped the ticks (step 2), but a failover of the store has lost step 1, so
+ *   no process would finish the move. */
+static bool must_restart_ticks(const jobq__schedule *stored)
+{
+    return stored->held == JOBQ__HELD_NOT_DECLARED || stored->held == JOBQ__HELD_MOVING;
+}
+
 /* Creates or updates the schedule in self->location.queue, without moving it to another queue. */
 static int store_in_place(change *self)
 {
-    const int existed = read_schedule(self, self->location.queue, &self->found);
-    const bool is_unchanged = existed > 0 && has_same_definition(self->wanted, &self->found);
-    int rc = existed < 0 ? existed : 0;
+    jobq__schedule stored = {0};
+    const int existed = read_schedule(self, self->location.queue, &stored);
+    const bool is_unchanged = existed > 0 && has_same_definition(self->wanted, &stored);
 
-    /* An unchanged schedule is stored again in two cases, to restart its ticks at once:
-     * - NOT_DECLARED: a tick waits for a worker that declares the schedule. The caller is such a
-     *   worker, and may exit before the tick's next regular retry.
-     * - MOVING: a move has stopped the ticks, and a failover has then lost the move's location. */
-    if (rc == 0 && (!is_unchanged || self->found.held == JOBQ__HELD_NOT_DECLARED ||
-                    self->found.held == JOBQ__HELD_MOVING))
-        rc = run_step(self, self->location.queue, put_wanted);
-    if (rc != 0)
-        return rc;
+    if (existed < 0)
+        return existed;
+    if (!is_unchanged || must_restart_ticks(&stored)) {
+        const int rc = run_step(self, self->location.queue, put_definition, self->wanted);
+
+        if (rc != 0)
+            return rc;
+    }
     if (is_unchanged)
         return JOBQ_SCHEDULE_UNCHANGED;
     return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
@@ -540,15 +574,15 @@ int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
     return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
 }
 
-/* Returns 1 if a live worker declares the definition in self->found, 0 or an error code. */
-static int has_declaring_worker(change *self)
+/* Returns 1 if a live worker declares this definition, 0 or an error code. */
+static int has_declaring_worker(change *self, const jobq__schedule *schedule)
 {
     jobq__buf line = {0};
     jobq_batch workers = {0};
     jobq_slice declaration;
     int rc;
 
-    jobq__schedule_add_declaration(&line, &self->found);
+    jobq__schedule_add_declaration(&line, schedule);
     rc = keep_encoded(self, &line, &declaration);
     if (rc == 0)
         rc = jobq__store_workers(self->store, &workers);
@@ -558,23 +592,26 @@ static int has_declaring_worker(change *self)
     return rc;
 }
 
-/* Stores self->wanted, unless a live worker declares the definition that is stored now. A worker
- * registers before it stores its schedules, so reading the workers after the schedule cannot miss
- * the one that stored it. */
+/* Stores self->wanted, unless a live worker declares the definition that is stored now. During a
+ * deployment, workers of the old and the new release would otherwise keep overwriting each other.
+ *
+ * A worker registers before it stores its schedules, so reading the workers after the schedule
+ * cannot miss the worker that stored it. */
 static int try_restore(change *self)
 {
-    const int exists = read_schedule(self, self->location.queue, &self->found);
+    jobq__schedule stored = {0};
+    const int exists = read_schedule(self, self->location.queue, &stored);
     int is_declared;
 
     if (exists < 0)
         return exists;
     if (!exists)
         return try_store(self);
-    if (has_same_definition(self->wanted, &self->found) &&
-        jobq__slice_equal(self->wanted->job.queue, self->found.job.queue))
+    if (has_same_definition(self->wanted, &stored) &&
+        jobq__slice_equal(self->wanted->job.queue, stored.job.queue))
         return JOBQ_SCHEDULE_UNCHANGED;
 
-    is_declared = has_declaring_worker(self);
+    is_declared = has_declaring_worker(self, &stored);
     if (is_declared < 0)
         return is_declared;
     return is_declared ? JOBQ_SCHEDULE_UNCHANGED : try_store(self);

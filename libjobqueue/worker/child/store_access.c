@@ -2,8 +2,9 @@
  *
  * How a job that runs in a child process gets data into the store.
  *
- * Progress reports and results go through shared memory (the child's slot) to the dispatcher
- * process, which stores them. So does a revision, which is a new payload for the job's retry.
+ * Progress reports and return values go through the child's area of shared memory (child->slot) to
+ * the dispatcher process, which stores them. A child may run several jobs at once, and
+ * job->concurrency_slot is a job's index among them.
  *
  * Two features need a store connection in the child itself: steps (parts of a handler whose
  * outcomes are stored) and fenced statements (SQL that takes effect only while the job is still
@@ -35,31 +36,36 @@ int jobq__child_progress(jobq_job *job)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Waits until the previous large result is stored. Returns false if the worker is exiting and will
- * store no more results. */
-static bool wait_for_result_buffer(const jobq_worker *worker)
+/* When a job ends, job.c sends the dispatcher a jobq__result_message. The functions below encode
+ * the data that goes with the message into child->result_data. job.c copies small data from there
+ * into the message. Large data goes into the slot's overflow buffer, which holds one result at a
+ * time. slot->large_result_owner identifies the job that occupies the buffer, and the dispatcher
+ * resets it to 0 after storing the result. */
+
+/* Waits until the overflow buffer is free. Returns false if the worker is exiting and will store no
+ * more results. */
+static bool wait_for_overflow_buffer(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
 
     for (;;) {
-        const uint32_t seen = atomic_load(&slot->wakeup);
+        const uint32_t seen_wakeups = atomic_load(&slot->wakeup);
 
         if (!atomic_load(&slot->large_result_owner))
             return true;
-        if (!jobq__child_wait_for_dispatcher(worker, seen))
+        if (!jobq__child_wait_for_dispatcher(worker, seen_wakeups))
             return false;
     }
 }
 
-/* Copies a result to the slot's overflow buffer, which holds one result at a time. Returns false if
- * it does not fit or the worker is exiting. */
+/* Returns false if the result does not fit in the overflow buffer or the worker is exiting. */
 static bool write_large_result(const jobq_worker *worker, uint64_t delivery_number,
                                const jobq__buf *result_data)
 {
     const jobq__shared *shared = &worker->shared;
     jobq__slot *slot = worker->child->slot;
 
-    if (result_data->n > shared->result_buffer_size || !wait_for_result_buffer(worker))
+    if (result_data->n > shared->result_buffer_size || !wait_for_overflow_buffer(worker))
         return false;
     atomic_store(&slot->large_result_n, (int64_t)result_data->n);
     memcpy(jobq__slot_result_buffer(shared, worker->slot), result_data->p, result_data->n);
@@ -67,35 +73,35 @@ static bool write_large_result(const jobq_worker *worker, uint64_t delivery_numb
     return true;
 }
 
-/* Makes the message refer to child->result_data. Small data stays there, and job.c later copies it
- * into the message. Large data moves to the overflow buffer. If that fails, result_n is 0. */
-static void attach_result_data(const jobq_worker *worker, jobq__result_message *result)
+/* Notes the size and place of `data` in the message, and moves large data to the overflow buffer.
+ * If the move fails, the message gets the size 0. */
+static void attach_data(const jobq_worker *worker, jobq__result_message *message, jobq__buf *data)
 {
-    struct jobq__child *child = worker->child;
-
-    result->result_n = (uint32_t)child->result_data.n;
-    if (child->result_data.n <= JOBQ__RING_RESULT_MAX)
+    message->result_n = (uint32_t)data->n;
+    if (data->n <= JOBQ__RING_RESULT_MAX) /* fits in the message */
         return;
-    result->result_in_overflow = write_large_result(worker, result->delivery, &child->result_data);
-    if (!result->result_in_overflow)
-        result->result_n = 0;
-    if (child->result_data.cap > RESULT_RETAINED_MAX)
-        jobq__buf_free(&child->result_data);
+
+    message->result_in_overflow = write_large_result(worker, message->delivery, data);
+    if (!message->result_in_overflow)
+        message->result_n = 0;
+    if (data->cap > RESULT_RETAINED_MAX)
+        jobq__buf_free(data);
 }
 
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result)
 {
     jobq__job_encode_result(job, /* with_result */ true, &worker->child->result_data);
-    attach_result_data(worker, result);
+    attach_data(worker, result, &worker->child->result_data);
 }
 
+/* Attaches a revision, a new payload for the job's retry, in place of a return value. */
 void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
                                  jobq__result_message *result)
 {
     jobq__buf_reset(&worker->child->result_data);
     jobq__buf_add(&worker->child->result_data, job->revision.p, job->revision.n);
-    attach_result_data(worker, result);
+    attach_data(worker, result, &worker->child->result_data);
     /* If the revision could not be passed on, STOPPED requeues the job without using a try. */
     if (result->result_n == 0)
         result->outcome = JOBQ_OUTCOME_STOPPED;
@@ -108,7 +114,8 @@ void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
 static jobq__child_connection *lock_connection(const jobq_worker *worker, const jobq_job *job)
 {
     jobq__child_connection *connections = worker->child->connections;
-    const size_t count = jobq__store_file(worker->queue->store) ? 1 : JOBQ__CHILD_CONNECTIONS;
+    const bool is_sqlite = jobq__store_file(worker->queue->store) != NULL;
+    const size_t count = is_sqlite ? 1 : JOBQ__CHILD_CONNECTIONS;
 
     for (size_t i = 0; i < count; i++)
         if (pthread_mutex_trylock(&connections[i].lock) == 0)
@@ -130,6 +137,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
     if (worker->shared.concurrency <= 1 && jobq__store_is_open(access->store))
         return 0; /* without concurrent jobs, the application's open connection can be shared */
+
     connection = lock_connection(worker, job);
     if (!connection->queue)
         rc = jobq_queue_clone(worker->queue, &connection->queue);
@@ -155,9 +163,11 @@ void jobq__child_release_store(const jobq_job *job)
 
 void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms)
 {
-    for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS && worker->child->running == 0; i++) {
+    for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++) {
         const jobq__child_connection *connection = &worker->child->connections[i];
 
+        if (worker->child->running != 0)
+            return; /* a running job may be using a connection */
         if (connection->queue && jobq__clock_mono_ms() - connection->used_ms >= min_idle_ms)
             jobq__store_disconnect(connection->queue->store);
     }

@@ -9,9 +9,11 @@
  * - The dispatcher (the process that fetches and acknowledges jobs) sets `dispatcher_done` once it
  *   has stored all outcomes. The master then asks the children to exit, and kills the slow ones.
  *
- * Each child has a slot in shared memory, with a `run` entry for each running job (ipc/shm.h). A
- * `delivery` describes a reserved job. A master is `supervised` if a process above it restarts the
- * pool and relays signals to it (pools/supervisor.h).
+ * The processes communicate through shared memory (ipc/shm.h). Its control block has the state of
+ * the whole pool, and each child has a slot there.
+ *
+ * A master is `supervised` if a process above it restarts the pool and relays signals to it
+ * (pools/supervisor.h).
  */
 #include <signal.h>
 
@@ -22,53 +24,9 @@
 
 enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000, RECYCLE_LEAD_MS = 1000 };
 
-/* ---- signals --------------------------------------------------------------------------------- */
+/* ---- the status report for SIGUSR1 ----------------------------------------------------------- */
 
-static uint32_t count_running(const jobq__master *master)
-{
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        n += master->children[i].pid ? jobq__slot_running(jobq__master_slot(master, i)) : 0;
-    return n;
-}
-
-/* Handles a stop signal. *stop_count counts those that came the same way: directly, or through the
- * supervisor. A service manager may signal both processes, which must not count as a second
- * signal. */
-static void request_stop(jobq__master *master, int signal_number, int *stop_count)
-{
-    jobq__control_block_stop_by_signal(master->control_block, signal_number,
-                                       /* is_first */ (*stop_count)++ == 0);
-    jobq__master_wake_dispatcher(master);
-    jobq__master_wake_by(master, master->now_ms);
-    if (master->direct_stop_signals + master->relayed_stop_signals == 1)
-        jobq__logger_draining(master->logger, count_running(master));
-}
-
-/* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
- * returns true. */
-bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
-{
-    jobq__atomic_u32 *causes = &master->control_block->paused;
-    const uint32_t before =
-        paused ? atomic_fetch_or(causes, cause) : atomic_fetch_and(causes, ~cause);
-
-    if (((before & cause) != 0) == paused)
-        return false;
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        if (master->children[i].pid)
-            jobq__slot_wake(jobq__master_slot(master, i));
-    jobq__master_wake_dispatcher(master);
-    return true;
-}
-
-static void pause_by_signal(jobq__master *master, bool paused)
-{
-    if (jobq__master_set_paused(master, JOBQ__PAUSED_BY_SIGNAL, paused))
-        jobq__logger_info(master->logger, paused ? "Paused" : "Resumed");
-}
-
+/* Returns the dispatcher's record of a job that it has handed to a child, or NULL. */
 static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t slot,
                                            uint64_t delivery_number)
 {
@@ -82,7 +40,8 @@ static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t 
     return NULL;
 }
 
-/* Logs the job in a run entry of child i. Returns false if the entry has no job. */
+/* `run` is one of the places in which child i notes its running jobs. Logs that job, or returns
+ * false if the place is empty. */
 static bool log_running_job(const jobq__master *master, uint32_t i, const jobq__run *run)
 {
     const uint64_t delivery_number = atomic_load(&run->delivery_number);
@@ -126,6 +85,14 @@ static void log_child(const jobq__master *master, uint32_t i)
                           describe_child_without_job(slot), jobs_run, jobq__plural(jobs_run));
 }
 
+/* Whether the children report that the application is down, or the pool has connected to the store
+ * but no child has completed its startup. */
+static bool children_cannot_start_jobs(const jobq__control_block *control_block)
+{
+    return atomic_load(&control_block->app_outage.since_ms) ||
+           (atomic_load(&control_block->registered) && !atomic_load(&control_block->child_started));
+}
+
 static const char *describe_readiness(const jobq__control_block *control_block)
 {
     if (atomic_load(&control_block->ready))
@@ -136,8 +103,7 @@ static const char *describe_readiness(const jobq__control_block *control_block)
         return "paused by USR2";
     if (atomic_load(&control_block->paused))
         return "paused for recycling";
-    if (atomic_load(&control_block->app_outage.since_ms) ||
-        (atomic_load(&control_block->registered) && !atomic_load(&control_block->child_started)))
+    if (children_cannot_start_jobs(control_block))
         return "not ready: its children cannot start jobs";
     return atomic_load(&control_block->registered)
                ? "not ready: its queues are paused or the store is unavailable"
@@ -157,6 +123,56 @@ static void log_status(const jobq__master *master)
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)
             log_child(master, i);
+}
+
+/* ---- signals --------------------------------------------------------------------------------- */
+
+static uint32_t count_running(const jobq__master *master)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        n += master->children[i].pid ? jobq__slot_running(jobq__master_slot(master, i)) : 0;
+    return n;
+}
+
+/* The first stop signal begins the drain, and the second causes a hard stop. If systemd signals
+ * both the supervisor and the master, the same request arrives twice. Direct and relayed signals
+ * are therefore counted separately, and `stop_count` is the counter for this signal's route. */
+static void request_stop(jobq__master *master, int signal_number, int *stop_count)
+{
+    const bool is_first = *stop_count == 0;
+
+    (*stop_count)++;
+    jobq__control_block_stop_by_signal(master->control_block, signal_number, is_first);
+    jobq__master_wake_dispatcher(master);
+    jobq__master_wake_by(master, master->now_ms);
+    if (master->direct_stop_signals + master->relayed_stop_signals == 1)
+        jobq__logger_draining(master->logger, count_running(master));
+}
+
+/* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
+ * returns true. */
+bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
+{
+    jobq__atomic_u32 *causes = &master->control_block->paused;
+    const uint32_t before =
+        paused ? atomic_fetch_or(causes, cause) : atomic_fetch_and(causes, ~cause);
+    const bool was_paused = (before & cause) != 0;
+
+    if (was_paused == paused)
+        return false;
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid)
+            jobq__slot_wake(jobq__master_slot(master, i));
+    jobq__master_wake_dispatcher(master);
+    return true;
+}
+
+static void pause_by_signal(jobq__master *master, bool paused)
+{
+    if (jobq__master_set_paused(master, JOBQ__PAUSED_BY_SIGNAL, paused))
+        jobq__logger_info(master->logger, paused ? "Paused" : "Resumed");
 }
 
 static void forward_signal(const jobq__master *master, int signal_number)
@@ -208,7 +224,8 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
     kill(process->pid, SIGKILL);
 }
 
-/* Requests a replacement shortly before the child reaches recycle_time. */
+/* A child is recycled (replaced by a new process) at the age recycle_time. This sets recycle_due
+ * shortly before, so that the replacement is forked in advance. */
 static void request_replacement_if_old(jobq__master *master, uint32_t i)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
@@ -223,17 +240,21 @@ static void request_replacement_if_old(jobq__master *master, uint32_t i)
         atomic_store(&jobq__master_slot(master, i)->recycle_due, 1);
 }
 
-/* Escalates to a hard stop when the shutdown timeout has expired. In a rolling restart a new pool
- * is already serving the queues, so the old jobs may take as long as they need. The timeout then
- * starts only if the worker is also told to stop. */
+/* In a rolling restart a new pool is already serving the queues, so this pool's jobs may take as
+ * long as they need, unless someone also tells the worker to stop. */
+static bool may_drain_indefinitely(const jobq__master *master)
+{
+    return master->worker->run_conf->s.rolling_restart && jobq__master_is_replaced(master) &&
+           !atomic_load(&master->control_block->stop_requested);
+}
+
+/* Escalates to a hard stop when the shutdown timeout has expired. */
 static void enforce_drain_timeout(jobq__master *master)
 {
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;
     const uint32_t stop = atomic_load(&master->control_block->stop);
 
-    if (stop == JOBQ__SHUTDOWN_NONE ||
-        (master->worker->run_conf->s.rolling_restart && jobq__master_is_replaced(master) &&
-         !atomic_load(&master->control_block->stop_requested)))
+    if (stop == JOBQ__SHUTDOWN_NONE || may_drain_indefinitely(master))
         return;
     if (!master->stopping_since_ms)
         master->stopping_since_ms = master->now_ms;
@@ -244,7 +265,7 @@ static void enforce_drain_timeout(jobq__master *master)
         return;
     atomic_fetch_add(&master->control_block->counters[JOBQ__COUNT_DRAIN_EXPIRED],
                      count_running(master));
-    jobq__master_stop(master, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_NONE);
+    jobq__master_stop(master, JOBQ__SHUTDOWN_HARD, /* reason */ JOBQ__STOP_NONE);
 }
 
 void jobq__master_enforce_limits(jobq__master *master)
@@ -281,23 +302,27 @@ static void request_exit(const jobq__master *master)
     }
 }
 
+/* Returns the time of the earlier of two events. 0 stands for an event that has not happened. */
+static int64_t earlier_event_ms(int64_t a_ms, int64_t b_ms)
+{
+    if (a_ms && b_ms)
+        return jobq__min(a_ms, b_ms);
+    return a_ms ? a_ms : b_ms;
+}
+
 /* Kills a child that takes too long to exit. The application's exit handlers and threads can block,
  * and the child's slot is needed for a replacement. */
-static void limit_exit_time(jobq__master *master, uint32_t i)
+static void limit_child_exit_time(jobq__master *master, uint32_t i)
 {
-    int64_t since_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
-    const bool exiting = since_ms != 0;
+    const int64_t began_exit_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
+    const int64_t since_ms = earlier_event_ms(began_exit_ms, master->exit_requested_ms);
 
-    /* The time counts from when the child began to exit or was asked to, whichever came first. Each
-     * is 0 if it has not happened. */
-    if (!exiting || (master->exit_requested_ms && master->exit_requested_ms < since_ms))
-        since_ms = master->exit_requested_ms;
     if (!since_ms || !master->children[i].pid || master->children[i].killed)
         return;
     jobq__master_wake_by(master, since_ms + exit_timeout_ms(master));
     if (master->now_ms < since_ms + exit_timeout_ms(master))
         return;
-    if (exiting)
+    if (began_exit_ms)
         jobq__logger_warning(master->logger,
                              "killing child %d: its threads or exit handlers did not finish "
                              "within %lld ms (timeout_grace)",
@@ -305,20 +330,27 @@ static void limit_exit_time(jobq__master *master, uint32_t i)
     jobq__master_kill_child(master, i);
 }
 
-void jobq__master_supervise_exit(jobq__master *master)
+static void limit_dispatcher_exit_time(jobq__master *master)
 {
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        limit_exit_time(master, i);
-    if (!atomic_load(&master->control_block->dispatcher_done))
-        return;
-    if (!master->exit_requested_ms) {
-        master->exit_requested_ms = master->now_ms;
-        request_exit(master);
-    }
-    jobq__master_wake_by(master, master->now_ms + JOBQ__TICK_MS);
     if (master->dispatcher && !master->dispatcher_killed &&
         master->now_ms >= master->exit_requested_ms + DISPATCHER_EXIT_TIMEOUT_MS) {
         master->dispatcher_killed = true;
         kill(master->dispatcher, SIGKILL);
     }
+}
+
+void jobq__master_supervise_exit(jobq__master *master)
+{
+    /* Children also exit outside a shutdown, for example when they are recycled. */
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        limit_child_exit_time(master, i);
+    if (!atomic_load(&master->control_block->dispatcher_done))
+        return;
+
+    if (!master->exit_requested_ms) {
+        master->exit_requested_ms = master->now_ms;
+        request_exit(master);
+    }
+    jobq__master_wake_by(master, master->now_ms + JOBQ__TICK_MS);
+    limit_dispatcher_exit_time(master);
 }

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: MIT
 """Test support for JobTester: finds out whether the transaction of a push was rolled back.
 
-_memory_transactions.py passes watch() the connection of each push, with a number that identifies
-the push, its label. A connection is often closed before the test asserts, and an async one cannot
-be queried from a synchronous assertion. Each database client therefore needs its own method:
+A test keeps its jobs in memory, so rolling back the application's database does not remove them.
+_memory_transactions.py therefore passes watch() the connection of each push, with a "label", a
+number that identifies the push. It later asks take_rolled_back() which pushes to undo.
+
+A connection is often closed before the test asserts, and an async one cannot be queried from a
+synchronous assertion. Each database client therefore needs its own method:
 
     sqlite3, asyncpg  Observe the COMMIT, ROLLBACK and SAVEPOINT statements of the connection.
     SQLAlchemy        Translate its transaction events to those statements.
@@ -57,7 +60,7 @@ class _Transaction:
         if verb == "savepoint":
             self._savepoints.append(_Savepoint(name, labels_before=len(self.labels)))
         elif verb == "release":
-            del self._savepoints[self._find_savepoint(name) or 0 :]
+            self._release(self._find_savepoint(name))
         elif verb == "rollback":
             self._roll_back_to(self._find_savepoint(name))
         elif verb in ("commit", "end"):
@@ -72,6 +75,12 @@ class _Transaction:
         """
         indexes = [index for index, each in enumerate(self._savepoints) if each.name == name]
         return max(indexes, default=None)
+
+    def _release(self, savepoint_index: int | None) -> None:
+        if savepoint_index is None:
+            self._savepoints.clear()
+        else:
+            del self._savepoints[savepoint_index:]
 
     def _roll_back_to(self, savepoint_index: int | None) -> None:
         if savepoint_index is None:
@@ -91,10 +100,10 @@ class RollbackDetector:
         self._at_exit = at_exit
         self._rolled_back: list[int] = []
         self._polls: list[Callable[[], None]] = []  # each adds new rollbacks to _rolled_back
-        # Each _watch method keeps its state here, by connection, server pid or DSN. It is
-        # {transaction id: labels} for psycopg, a set of labels for MySQL, and otherwise a
-        # _Transaction.
-        self._watched: dict[Any, Any] = {}
+        # By connection: sqlite3's itself, a weak reference to SQLAlchemy's, asyncpg's server pid.
+        self._transactions: dict[Any, _Transaction] = {}
+        self._psycopg_labels: dict[str, dict[int, list[int]]] = {}  # by DSN and transaction id
+        self._mysql_labels: dict[Any, set[int]] = {}  # by connection
 
     def take_rolled_back(self) -> list[int]:
         """Returns the labels that were rolled back since the last call, the latest first."""
@@ -108,6 +117,8 @@ class RollbackDetector:
         """Ties the label to the current transaction or savepoint. Await the result, if any."""
         if not client_of(db).in_transaction():
             return None
+
+        # Sessions and other wrappers are unwrapped, one layer per call.
         if _is(db, "sqlalchemy.orm", "scoped_session"):
             return self.watch(db(), label)
         if _is(db, "sqlalchemy.ext.asyncio", "async_scoped_session"):
@@ -119,6 +130,9 @@ class RollbackDetector:
         if _is_django(db):
             db.ensure_connection()
             return self.watch(db.connection, label)
+        return self._watch_connection(db, label)
+
+    def _watch_connection(self, db: Any, label: int) -> Awaitable[None] | None:
         if _is(db, "psycopg", "AsyncConnection"):
             return self._watch_async_psycopg(db, label)
         if _is(db, "sqlalchemy.engine", "Connection"):
@@ -137,8 +151,10 @@ class RollbackDetector:
         client_of(db).execute("SELECT 1", ())  # begins a transaction, as a push would
         if not _in_transaction(db.connection.driver_connection):
             return
-        if (key := weakref.ref(db)) not in self._watched:
-            transaction = self._watched[key] = _Transaction(self._rolled_back)
+
+        key = weakref.ref(db)
+        if key not in self._transactions:
+            transaction = self._transactions[key] = _Transaction(self._rolled_back)
 
             def observe(statements: list[str], *args: Any, **kwargs: Any) -> None:
                 for sql in statements:
@@ -153,12 +169,13 @@ class RollbackDetector:
                 ("rollback_savepoint", "rollback to a", "release a"),
             ):
                 sys.modules["sqlalchemy.event"].listen(db, event, partial(observe, statements))
+            # A connection that is garbage collected loses its open transaction.
             weakref.finalize(db, transaction.observe, "rollback")
-        self._watched[key].labels.append(label)
+        self._transactions[key].labels.append(label)
 
     def _watch_sqlite(self, db: Any, label: int) -> None:
-        if db not in self._watched:
-            transaction = self._watched[db] = _Transaction(self._rolled_back)
+        if db not in self._transactions:
+            transaction = self._transactions[db] = _Transaction(self._rolled_back)
 
             def poll() -> None:
                 """Notices a transaction that has ended without a COMMIT or ROLLBACK statement.
@@ -178,12 +195,13 @@ class RollbackDetector:
             db.set_trace_callback(trace)
             self._polls.append(poll)
         client_of(db).execute("SELECT 1", ())  # begins a transaction, as a push would
-        self._watched[db].labels.append(label)
+        self._transactions[db].labels.append(label)
 
     def _watch_asyncpg(self, db: Any, label: int) -> None:
-        """Wraps execute(), because asyncpg calls query loggers after the caller has continued."""
-        if (pid := db.get_server_pid()) not in self._watched:
-            transaction = self._watched[pid] = _Transaction(self._rolled_back)
+        """Wraps execute(). asyncpg calls query loggers late, possibly after the test asserts."""
+        pid = db.get_server_pid()
+        if pid not in self._transactions:
+            transaction = self._transactions[pid] = _Transaction(self._rolled_back)
             cls = sys.modules["asyncpg"].Connection
             execute = cls.execute
 
@@ -194,7 +212,7 @@ class RollbackDetector:
                 return status
 
             self._at_exit.enter_context(patch.object(cls, "execute", observed))
-        self._watched[pid].labels.append(label)
+        self._transactions[pid].labels.append(label)
 
     def _watch_psycopg(self, db: Any, label: int) -> None:
         execute = client_of(db).execute
@@ -210,30 +228,32 @@ class RollbackDetector:
         """Polls the status of the transaction whose id is in `rows`, on a separate connection."""
         is_psycopg2 = _is(db, "psycopg2.extensions", "connection")
         module = sys.modules["psycopg2" if is_psycopg2 else "psycopg"]
-        if (dsn := db.dsn if is_psycopg2 else db.info.dsn) not in self._watched:
-            ids = self._watched[dsn] = {}
+        dsn = db.dsn if is_psycopg2 else db.info.dsn
+        if dsn not in self._psycopg_labels:
+            labels_by_id = self._psycopg_labels.setdefault(dsn, {})
             connect = partial(module.connect, dsn, password=db.info.password)
 
             def poll() -> None:
-                if not ids:
+                if not labels_by_id:
                     return
                 # An idle connection would prevent the test from dropping its database.
                 with closing(connect()) as own:
                     sql = "SELECT id, txid_status(id) FROM unnest(%s::bigint[]) id"
-                    for id, status in _execute(own.cursor, sql, (list(ids),)):
+                    for id, status in _execute(own.cursor, sql, (list(labels_by_id),)):
                         if status == "aborted":
-                            self._rolled_back += ids[id]
+                            self._rolled_back += labels_by_id[id]
                         if status != "in progress":
-                            del ids[id]
+                            del labels_by_id[id]
 
             self._polls.append(poll)
-        self._watched[dsn].setdefault(int(values_of(rows)[0] or 0), []).append(label)
+        transaction_id = int(values_of(rows)[0] or 0)
+        self._psycopg_labels[dsn].setdefault(transaction_id, []).append(label)
 
     def _watch_mysql(self, db: Any, label: int) -> None:
         """A label was rolled back if its row has gone from a temporary table."""
         execute = client_of(db).execute
-        if db not in self._watched:
-            labels = self._watched[db] = set()
+        if db not in self._mysql_labels:
+            labels = self._mysql_labels.setdefault(db, set())
 
             def poll() -> None:
                 if labels and db.open:
@@ -254,4 +274,4 @@ class RollbackDetector:
             self._polls.append(poll)
         execute(_CREATE, ())
         execute(_INSERT, (label,))
-        self._watched[db].add(label)
+        self._mysql_labels[db].add(label)

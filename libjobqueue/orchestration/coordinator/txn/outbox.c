@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * A transactional outbox, which carries the events of flows between queues exactly once, although a
- * commit can change only one queue.
+ * A transactional outbox. When a job of a flow (a chain, batch or graph) ends in queue A, and the
+ * flow's state is in queue B, B must receive the event "job done" exactly once. However, a commit
+ * can change only one queue.
  *
  * The sender packs its events into messages, numbers them per destination, and stores them in its
  * own commit. ../round.c then appends them to the destination's journal (its event log), possibly
  * more than once. The destination ignores the numbers that it has seen. These keys are used:
  *
- *     OUTBOX, destination, NUL, number   a message; empty if delivered but perhaps not processed
+ *     OUTBOX, destination, NUL, number   a message; ../round.c deletes it after delivery
  *     LAST_SENT, destination             a counter with the last number that was assigned
  *     LAST_RECEIVED, source              a counter with the last number that arrived
  *
- * A flow is a chain, batch or graph of jobs, and an event says, for example, that one of them is
- * done. A "round" is one iteration of the coordinator, the code that processes a queue's journal.
+ * A "round" is one transaction in which a worker processes a queue's journal. A transaction keeps
+ * its first error, so the calls here need no checks. Values are built in its one scratch buffer:
+ * jobq__txn_encoder empties the buffer, jobq__txn_encoded returns a copy of the contents, and
+ * jobq__txn_sealed returns a copy with a checksum.
  */
 #include "orchestration/coordinator/txn/outbox.h"
 
@@ -26,7 +29,8 @@ enum { STORED_LIMIT = 500 /* messages that one round reads */, RETRY_MS = 500 };
 
 enum { NUMBER_SIZE = 8, MAX_MISSING = 500 };
 
-/* The value of a LAST_SENT or LAST_RECEIVED key. The former uses only `last`. */
+/* The value of a LAST_SENT or LAST_RECEIVED key. A sender skips no numbers, so LAST_SENT never has
+ * lost or missing ones. */
 typedef struct {
     int64_t last;       /* the highest message number so far */
     int64_t lost;       /* how many numbers were skipped and have not arrived since */
@@ -66,44 +70,56 @@ static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-/* Adds a message number to `received`. Returns false if the message is a duplicate.
- *
- * Numbers are accepted out of order, because waiting for one that failed would stop all later flows
- * too. If 7 arrives after 4, then 5 and 6 are listed as missing, and each is still accepted
- * once. */
-static bool mark_received_if_new(jobq__txn *txn, counter *received, int64_t number)
+static bool is_missing(const counter *received, int64_t number)
 {
-    jobq__decoder in = jobq__decoder_of(received->missing);
+    for (jobq__decoder in = jobq__decoder_of(received->missing); in.n >= NUMBER_SIZE;)
+        if (jobq__decode_int(&in) == number)
+            return true;
+    return false;
+}
+
+/* Returns the list of the numbers that are missing once `number` has arrived. */
+static jobq_slice missing_after_arrival(jobq__txn *txn, const counter *received, int64_t number)
+{
     jobq__buf *missing = jobq__txn_encoder(txn);
-    const int64_t last = received->last;
-    bool was_missing = false;
 
-    /* The new list has the old missing numbers except this one, and then those that it skips. */
-    while (in.n >= NUMBER_SIZE) {
-        const int64_t skipped = jobq__decode_int(&in);
+    for (jobq__decoder in = jobq__decoder_of(received->missing); in.n >= NUMBER_SIZE;) {
+        const int64_t skipped_earlier = jobq__decode_int(&in);
 
-        was_missing |= skipped == number;
-        if (skipped != number)
-            jobq__encode_int(missing, skipped);
+        if (skipped_earlier != number)
+            jobq__encode_int(missing, skipped_earlier);
     }
 
-    for (int64_t n = last + 1; n < number && n <= last + MAX_MISSING; n++)
+    for (int64_t n = received->last + 1; n < number && n <= received->last + MAX_MISSING; n++)
         if (missing->n / NUMBER_SIZE < MAX_MISSING)
             jobq__encode_int(missing, n);
-    received->missing = jobq__txn_encoded(txn);
-    if (number > last) {
-        received->lost += number - last - 1;
+    return jobq__txn_encoded(txn);
+}
+
+/* Adds a message number to `received`. Returns false if the message is a duplicate.
+ *
+ * A message that could not be processed is retried later, and must not hold up other flows. Numbers
+ * are therefore accepted out of order: if 7 arrives after 4, then 5 and 6 are listed as missing,
+ * and each is still accepted once. */
+static bool mark_received_if_new(jobq__txn *txn, counter *received, int64_t number)
+{
+    const bool was_missing = is_missing(received, number);
+
+    received->missing = missing_after_arrival(txn, received, number);
+    if (number > received->last) {
+        received->lost += number - received->last - 1;
         received->last = number;
-    } else if (was_missing && received->lost > 0) {
-        received->lost--;
+        return true;
     }
-    return number > last || was_missing;
+    if (was_missing && received->lost > 0)
+        received->lost--;
+    return was_missing;
 }
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
 typedef struct {
-    jobq_slice source; /* the sending queue; NULL if the message bypassed the outbox */
+    jobq_slice source; /* the sending queue; NULL if a queue sends to itself */
     int64_t number, sent_at_ms;
     int64_t count; /* of events */
     jobq_slice events;
@@ -129,8 +145,8 @@ static jobq_slice drain_into_message(jobq__txn *txn, jobq__event_list *list, job
     return jobq__txn_sealed(txn);
 }
 
-/* The first byte of a message names the module that it is for. The result has no events if that is
- * not the module for flows, or if the message is unreadable. */
+/* A journal also has messages for other modules, whose first byte is not JOBQ__OWNER_FLOWS. For
+ * such a message, and for an unreadable one, the result has no events. */
 static message decode_message(jobq__decoder in)
 {
     message decoded = {0};
@@ -176,6 +192,7 @@ void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
         jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source));
 }
 
+/* Records the message's arrival, and returns its events. A duplicate yields no events. */
 jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     const message decoded = message_of(entry);
@@ -183,7 +200,7 @@ jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry
     counter received;
 
     if (decoded.is_unreadable)
-        jobq__txn_fail_input(txn);
+        jobq__txn_fail_input(txn); /* the round keeps the message for a later retry */
     if (!decoded.source.p)
         return decoded.events;
     key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source);
@@ -208,6 +225,7 @@ static jobq_kv_range range_of_kind(jobq__txn *txn, jobq__key_kind kind)
                                   STORED_LIMIT);
 }
 
+/* The transaction's next read fills outbox->stored with the messages of earlier rounds. */
 void jobq__outbox_init(jobq__outbox *outbox, jobq__txn *txn)
 {
     *outbox = (jobq__outbox){.txn = txn, .stored = range_of_kind(txn, JOBQ__KEY_OUTBOX)};
@@ -221,19 +239,26 @@ void jobq__outbox_free(jobq__outbox *outbox)
     jobq__buf_free(&outbox->written);
 }
 
-/* Adds the events collected for a destination to the transaction, as its next numbered message. */
+static jobq_slice message_key(jobq__txn *txn, jobq_slice to_queue, int64_t number)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_OUTBOX);
+    jobq__buf_add(key, to_queue.p, to_queue.n);
+    jobq__buf_addc(key, '\0');
+    jobq__encode_int(key, number);
+    return jobq__txn_encoded(txn);
+}
+
+/* Adds the events collected for a destination to the transaction, as its next numbered message.
+ * Also lists the message in outbox->written, which ../round.c delivers after the commit. */
 static void store_message(jobq__outbox *outbox, destination *to)
 {
     jobq__txn *txn = outbox->txn;
     const int64_t number = get_counter(txn, to->last_sent_key).last + 1;
-    jobq_kv item = {.value = drain_into_message(txn, &to->list, txn->queue, number)};
-    jobq__buf *key = jobq__txn_encoder(txn);
+    const jobq_slice encoded = drain_into_message(txn, &to->list, txn->queue, number);
+    const jobq_kv item = {.key = message_key(txn, to->queue, number), .value = encoded};
 
-    jobq__buf_addc(key, JOBQ__KEY_OUTBOX);
-    jobq__buf_add(key, to->queue.p, to->queue.n);
-    jobq__buf_addc(key, '\0');
-    jobq__encode_int(key, number);
-    item.key = jobq__txn_encoded(txn);
     jobq__txn_put(txn, item.key, item.value);
     put_counter(txn, to->last_sent_key, (counter){.last = number});
     jobq__buf_add(&outbox->written, &item, sizeof(item));
@@ -241,6 +266,7 @@ static void store_message(jobq__outbox *outbox, destination *to)
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
+/* Returns the buffer to which the caller must write one event for `queue`, or NULL on error. */
 jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue)
 {
     destination *to = outbox->destinations;
@@ -278,6 +304,7 @@ bool jobq__outbox_is_empty(const jobq__outbox *outbox)
     return outbox->stored.count == 0 && !outbox->destinations;
 }
 
+/* Returns the queue in a key from message_key, or "" if the key is malformed. */
 jobq_slice jobq__outbox_destination_of(jobq_slice key)
 {
     enum { OTHER_BYTES = 1 + 1 + NUMBER_SIZE }; /* the kind, the NUL and the number */
@@ -291,6 +318,7 @@ jobq_slice jobq__outbox_destination_of(jobq_slice key)
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */
 
+/* Counts the queue's lost incoming messages, and finds the age of its oldest undelivered one. */
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out)
 {
     jobq__txn txn;

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Derives from a task's call the details by which operators find its job.
-
-The transport receives only a serialized message, so send_task() leaves the original call in
-`current_call`. From it come:
+"""Collects what operators see of a Celery task's call, and can search for:
 
 - The arguments by parameter name: charge.delay(7) is listed and searched as invoice=7.
 - The tags: those of the call, of @app.task, and of the running task that publishes this one.
 - Whether the arguments are hidden. A caller that sets Celery's argsrepr or kwargsrepr wants to keep
   them out of logs, so jobqueue does not show them either.
+
+The transport receives only a serialized message, so the original call reaches it separately:
+
+1. send_task() calls hide_if_requested(), and puts an empty Call into `current_call`.
+2. On Celery's signal before_task_publish, _fill_in_current_call() copies the arguments to the Call.
+3. The transport uses the Call's add_headers() and arguments() to build the job.
 """
 from __future__ import annotations
 
@@ -54,8 +57,8 @@ class Call:
     reprs: tuple[Any, Any] | None = None
     # The third part of the message's body: callbacks, errbacks, chain and chord.
     canvas: Mapping[str, Any] = MappingProxyType({})
-    # The id and hashed arguments of the publishing task, by which erasing a person's data also
-    # finds this one (see _inheritance.py).
+    # The id and hashed arguments of the parent, the running task that makes this call. If
+    # export(user=7) calls upload(file), erasing the jobs of user 7 can thus find the upload too.
     origin: str | None = None
 
     def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
@@ -76,25 +79,36 @@ class Call:
 
         Raises ValueError if the task declares an invalid tag.
         """
-        # A receiver of before_task_publish may have replaced the representations.
-        if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
+        if self._were_reprs_replaced(headers):
             headers[HIDDEN] = True
 
-        tags = self.own_tags(headers)
-        # Celery's polling task contains the call of the chord's body, so it gets those tags too.
-        if headers["task"] == CHORD_UNLOCK and len(self.args) > 1:
-            chord_body = self.args[1]
-            body_headers = chord_body["options"].get("headers") or {}
-            tags += _as_list(body_headers.get(TAGS))
-
+        tags = self.own_tags(headers) + self._chord_body_tags(headers)
         inherited: list[str] = []
         if parent := current_parent.get():
             inherited, self.origin = parent.inheritance_of(headers["id"])
+            # A task that calls retry() is its own parent. It must lose none of its tags, so they
+            # count as its own, which inherit_tags() does not override.
             is_retry = all(headers[key] == parent.headers[key] for key in ("id", "task"))
-            if is_retry:  # it keeps all earlier tags, even those that a new one would override
+            if is_retry:
                 tags += inherited
         if tags or inherited:
             headers[TAGS] = inherit_tags(tags, inherited)
+
+    def _were_reprs_replaced(self, headers: Mapping[str, Any]) -> bool:
+        """Whether the application has changed argsrepr or kwargsrepr in before_task_publish."""
+        current = headers.get("argsrepr"), headers.get("kwargsrepr")
+        return self.reprs is not None and self.reprs != current
+
+    def _chord_body_tags(self, headers: Mapping[str, Any]) -> list[str]:
+        """Returns the tags of the chord's body if this is a call of celery.chord_unlock.
+
+        That task polls the chord, and has the body's signature as its second argument. It thus
+        contains the body's data, and must be found by the same tags.
+        """
+        if headers["task"] != CHORD_UNLOCK or len(self.args) < 2:
+            return []
+        body_headers = self.args[1]["options"].get("headers") or {}
+        return _as_list(body_headers.get(TAGS))
 
     def own_tags(self, headers: Mapping[str, Any]) -> list[str]:
         """Returns the tags that the caller has given and those that the task declares."""
@@ -102,9 +116,10 @@ class Call:
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
             values = dict(zip(names, self.args, strict=False), **self.kwargs)
-            tags += _tag_templates(self.task).for_call(values, lambda name, value: value, {})[
-                "tags"
-            ]
+            options = _tag_templates(self.task).for_call(
+                values, encode_default=lambda name, default: default, overrides={}
+            )
+            tags += options["tags"]
         return tags
 
 
@@ -136,9 +151,11 @@ def hide_if_requested(options: dict[str, Any]) -> None:
     Celery drops these two when a task calls retry() or replace(), which would reveal the arguments.
     They are therefore copied from the running task.
     """
-    parent, headers = _running_task_headers(), options.get("headers") or {}
+    parent = _running_task_headers()
+    headers = options.get("headers") or {}
+    continues_hidden_task = HIDDEN in parent and options.get("task_id") == parent["id"]
     for key in REPRS:
-        if HIDDEN in parent and options.get("task_id") == parent["id"]:
+        if continues_hidden_task:
             options.setdefault(key, parent.get(key) or "")
         if options.get(key) is not None or key in headers:
             options["headers"] = {**headers, HIDDEN: True}

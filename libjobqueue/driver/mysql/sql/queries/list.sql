@@ -2,16 +2,27 @@
 --
 -- Looks up a job by id, and lists the jobs of one state a page at a time (list.c).
 --
--- Listings use keyset pagination. Each job has a sort key (rank, time, seq), where the rank encodes
--- the priority, seq is the primary key, and unused parts are 0. The parameters :after_* are the key
--- of the previous page's last job. A derived table `page` finds the next keys in an index, and only
--- then are the jobs' rows read.
+-- Listings use keyset pagination. Each job has a sort key (rank, time, seq), whose unused parts are
+-- 0. The parameters :after_*, the "cursor", are the key of the previous page's last job. A derived
+-- table `page` finds the next keys in an index, and only then are the jobs' rows read.
 --
--- common.sql explains the notation and the states, and ../schema.sql the columns.
+-- {UPPER_CASE} is a constant, and {lower_case} inserts a fragment of this file or common.sql. These
+-- columns decide what is listed (../schema.sql describes all):
+--
+--     seq              the primary key
+--     state_or_worker  a STATE_* constant, or the key of the worker that has reserved the job
+--     rank             1, 3, ... 19 for the priorities 9 to 0; one less for a job that has passed
+--                      its rate or concurrency limit, which a delayed job never has
+--     block_key        empty unless the job is "blocked", that is, waits for such a limit
+--
+-- Most listings use the index jobqueue_job_state: (state_or_worker, queue, block_key, rank,
+-- available_at, seq). The fragment in_queue fixes its second and third column.
 
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
--- are reported as ready, even before maintenance has moved them.
+-- are reported as ready, even before maintenance has moved them. The first CASE is when a finished
+-- job expires. The second is whether the job owns its unique key or waits for it. The comparison
+-- after it is whether a blocked job goes ahead of its group (see cursor_block_key).
 j.queue,
 IF(w.worker IS NULL, {unreserved_state}, {RESERVED}),
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
@@ -30,7 +41,8 @@ END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_b
     IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
 
 -- fragment: join_live_worker
--- `w` is NULL unless a worker with a valid lease has reserved the job.
+-- `w` is NULL unless a worker with a valid lease has reserved the job. lease_expiry uses
+-- :server_start, because every worker gets time to reconnect after the server restarts.
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
 
 -- name: job_find
@@ -46,7 +58,7 @@ FROM jobqueue_job j {join_live_worker}
 WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 
 -- A listing is one of the page_select* clauses, followed by one of the page_from_* clauses.
--- Each of those selects the sort keys of the jobs after the cursor.
+-- list.c passes parameters by position, so a clause may declare some that it does not use.
 
 -- name: page_select
 -- params: server_start
@@ -112,8 +124,7 @@ FROM (
  ORDER BY available_at, seq LIMIT :limit)
 
 -- name: page_from_delayed
--- Lists delayed jobs by due time, including those that wait for a unique key (successors). The ten
--- odd ranks are the ten priorities. Only jobs that a limit has let through have even ones.
+-- Lists delayed jobs by due time, including those that wait for a unique key (successors).
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
     {delayed_of_rank(1)} UNION ALL {delayed_of_rank(3)} UNION ALL
@@ -128,10 +139,15 @@ FROM (
 ) page {join_page_jobs};
 
 -- fragment: cursor_block_key
--- Blocked jobs wait for a limit of their group. They are sorted by block_key first: the group's
--- name and a zero byte, or the name alone for a job that goes ahead of its group. The cursor
--- records the zero byte by adding RANKS (the number of ranks) to the rank. This rebuilds the
--- cursor's block_key.
+-- Blocked jobs are sorted by block_key first. In the group "acme" (a tenant, for example), it has
+-- two possible values. The cursor has only the group's name, so its rank tells them apart. RANKS is
+-- greater than any real rank.
+--
+--     job                      block_key               :after_group  :after_rank
+--     goes ahead of its group  "acme"                  "acme"        rank
+--     any other                "acme" and a zero byte  "acme"        rank + RANKS
+--
+-- This fragment recovers the block_key, and :after_rank % RANKS recovers the rank.
 CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
 
 -- fragment: page_from_blocked(condition)
@@ -155,8 +171,9 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 {page_from_blocked(TRUE)};
 
 -- name: page_from_blocked_in_group
--- The cursor starts at the group, so only an upper bound is needed. It includes the jobs whose
--- group name the limits have extended with LANE_SEPARATOR and a suffix.
+-- The cursor starts at the group, so only an upper bound is needed. If a limit applies to only
+-- some jobs of "acme", their group is stored as "acme", the byte LANE_SEPARATOR and a suffix. The
+-- bound includes these jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group, group
 {page_from_blocked(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};
@@ -172,6 +189,7 @@ FROM (
 ) page {join_page_jobs};
 
 -- name: page_from_retrying
+-- retrying_jobs is a table and a WHERE clause, for the jobs that wait for another try.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
     SELECT seq, 0 AS sort_rank, 0 AS sort_time, seq AS sort_seq
@@ -188,8 +206,10 @@ FROM (
 
 -- fragment: dead(index, condition, time)
 -- Selects a page of dead jobs. `time` is the column by which `index` sorts dead jobs. The sort key
--- is negated to list the newest job first. :reason is 0 for all jobs, one particular reason, or
--- REASON_ANY_FAILURE for all but cancelled jobs.
+-- is negated to list the newest job first.
+--
+-- The IN list has the three values of :reason that select a job: 0, which means all jobs; the job's
+-- own reason; and REASON_ANY_FAILURE, unless the job was cancelled.
 (SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
  FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition}
@@ -199,7 +219,9 @@ FROM (
  ORDER BY {time} DESC, seq DESC LIMIT :limit)
 
 -- name: page_from_dead
--- Failed and cancelled jobs are in separate parts of the index, so each part is read on its own.
+-- The index begins with (queue, category, died_at). The first branch reads failed jobs, which share
+-- CATEGORY_OTHER with live jobs (died_at = 0). The second reads cancelled jobs. The conditions on
+-- :reason skip a branch that cannot match.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 FROM (
     {dead(jobqueue_job_queue, :reason <> {REASON_CANCELLED}
@@ -210,6 +232,8 @@ FROM (
 ) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
+-- The same two branches on an index that spans all queues: (due_state, due). For a dead job, `due`
+-- is when it died, and due_state tells failed from cancelled jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 FROM (
     {dead(jobqueue_job_due, :reason <> {REASON_CANCELLED} AND due_state = {STATE_DEAD}, due)}
