@@ -47,11 +47,17 @@ enum {
     SLOW_FAILURE_MS = 1000
 };
 
+/* The current pass, which an inline sampler may spread over several requests. */
+typedef struct {
+    size_t resume_index;   /* the queue at which an interrupted pass continues; otherwise 0 */
+    int64_t started_at_ms; /* on the wall clock */
+    int64_t spent_ms;      /* excludes the time between the requests */
+} pass_progress;
+
 struct jobq__sampler {
-    jobq_queue *queue; /* the handle of the store; an inline sampler does not own it */
+    jobq_queue *store; /* the connection; an inline sampler does not own it */
     bool is_inline;
-    size_t resume_index; /* the index at which an interrupted pass continues; otherwise 0 */
-    int64_t pass_started_at_ms, pass_spent_ms;
+    pass_progress pass;
     pthread_t thread;
     pthread_mutex_t lock; /* guards all fields below */
     pthread_cond_t condition;
@@ -90,7 +96,7 @@ static bool check_store(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
     const int64_t start_ms = jobq__clock_mono_ms();
-    const bool is_up = jobq_queue_restart_mark(sampler->queue).generation >= 0;
+    const bool is_up = jobq_queue_restart_mark(sampler->store).generation >= 0;
     const int64_t elapsed_ms = jobq__clock_mono_ms() - start_ms;
 
     pthread_mutex_lock(&sampler->lock);
@@ -117,7 +123,7 @@ static int update_queue_names(jobq__sampler *sampler)
     const int64_t now_ms = jobq__clock_wall_ms();
     char **names;
     size_t count;
-    int rc = jobq_queue_names(sampler->queue, &names, &count);
+    int rc = jobq_queue_names(sampler->store, &names, &count);
 
     if (rc < 0)
         return rc;
@@ -131,7 +137,7 @@ static int update_queue_names(jobq__sampler *sampler)
 static int update_workers(jobq__sampler *sampler)
 {
     jobq_workers *workers;
-    const int rc = jobq_queue_workers(sampler->queue, &workers);
+    const int rc = jobq_queue_workers(sampler->store, &workers);
 
     if (rc < 0)
         return rc;
@@ -147,7 +153,7 @@ static int update_schedules(jobq__sampler *sampler)
     jobq__snapshot *snapshot = &sampler->snapshot;
     const jobq_schedule_info *schedule;
     jobq_schedules *schedules;
-    const int rc = jobq_queue_schedules(sampler->queue, /* name */ NULL, 0, &schedules);
+    const int rc = jobq_queue_schedules(sampler->store, /* name */ NULL, 0, &schedules);
 
     if (rc < 0)
         return rc;
@@ -176,7 +182,7 @@ static void ignore_finding(void *user_data, const jobq_finding *finding)
 /* Counts the flows (chains, batches and graphs of jobs) that are stuck or unreadable. */
 static int update_stalled_flows(jobq__sampler *sampler)
 {
-    const int problems = jobq_queue_check_flows(sampler->queue, ignore_finding, NULL);
+    const int problems = jobq_queue_check_flows(sampler->store, ignore_finding, NULL);
 
     if (problems < 0)
         return problems;
@@ -189,7 +195,7 @@ static int update_stalled_flows(jobq__sampler *sampler)
 static int update_paused_queues(jobq__sampler *sampler)
 {
     jobq_limits *pauses;
-    const int rc = jobq_queue_paused_queues(sampler->queue, &pauses);
+    const int rc = jobq_queue_paused_queues(sampler->store, &pauses);
 
     if (rc < 0)
         return rc;
@@ -200,28 +206,44 @@ static int update_paused_queues(jobq__sampler *sampler)
     return 0;
 }
 
-/* Counts the jobs of one queue. If there are many queues, job lists use the counts to skip the
- * empty ones. The store has no count of done jobs, so this then fetches one to see if any exist. */
+/* If there are many queues, the dashboard's list of done jobs skips the queues that have none. The
+ * store does not count done jobs, so this tries to fetch one. With few queues, it assumes true. */
+static int probe_done_jobs(jobq__sampler *sampler, const char *name, bool *may_exist_out)
+{
+    jobq_list *done = NULL;
+    int rc;
+
+    *may_exist_out = true;
+    if (sampler->snapshot.count <= JOBQ__MANY_QUEUES)
+        return 0;
+    rc = jobq_queue_jobs(sampler->store, name, strlen(name), JOBQ_DONE, /* limit */ 1,
+                         /* after */ NULL, &done);
+    if (rc < 0)
+        return rc;
+    *may_exist_out = jobq_list_count(done) > 0;
+    jobq_list_free(done);
+    return 0;
+}
+
+/* Counts the jobs of one queue. If the queue is paused, it also reads the details of the pauses. */
 static int update_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
-    jobq_list *done = NULL; /* stays NULL if there are few queues */
+    bool may_have_done_jobs = true;
     int64_t stats[JOBQ_STATS];
-    int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
+    int rc = jobq_queue_stats(sampler->store, queue->name, strlen(queue->name), stats);
 
     if (rc == 0 && stats[JOBQ_STAT_PAUSED])
         rc = update_paused_queues(sampler);
-    if (rc == 0 && sampler->snapshot.count > JOBQ__MANY_QUEUES)
-        rc = jobq_queue_jobs(sampler->queue, queue->name, strlen(queue->name), JOBQ_DONE,
-                             /* limit */ 1, /* after */ NULL, &done);
+    if (rc == 0)
+        rc = probe_done_jobs(sampler, queue->name, &may_have_done_jobs);
     if (rc < 0)
         return rc;
 
     pthread_mutex_lock(&sampler->lock);
     memcpy(queue->stats, stats, sizeof(stats));
     queue->has_stats = true;
-    queue->may_have_done_jobs = !done || jobq_list_count(done) > 0;
+    queue->may_have_done_jobs = may_have_done_jobs;
     pthread_mutex_unlock(&sampler->lock);
-    jobq_list_free(done);
     return 0;
 }
 
@@ -235,7 +257,7 @@ static int update_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
     const int64_t minutes = elapsed_ms / JOBQ__MINUTE_MS + JOBQ__REREAD_MINUTES;
     jobq_metrics *list;
     size_t count;
-    const int rc = jobq_queue_metrics(sampler->queue, queue->name, strlen(queue->name),
+    const int rc = jobq_queue_metrics(sampler->store, queue->name, strlen(queue->name),
                                       minutes < JOBQ__DAY_MINUTES ? minutes : JOBQ__DAY_MINUTES,
                                       &list, &count);
 
@@ -276,14 +298,34 @@ static bool update_changed_queues(jobq__sampler *sampler)
     return can_continue;
 }
 
-/* Starts or continues a pass, and returns true if it is complete. If it stops at the deadline, it
- * sets resume_index. A queue that cannot be read keeps its previous values and does not hold up the
- * others. */
-static bool update_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
+/* Returns false if the store is down. After any other error, the queue keeps its previous values
+ * and the pass goes on. */
+static bool update_queue(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
-    const size_t first = sampler->resume_index;
+    if (update_metrics(sampler, queue) < 0 || update_stats(sampler, queue) < 0)
+        return count_error_and_check_store(sampler);
+    return true;
+}
 
-    sampler->resume_index = 0;
+/* Reads the values that only /metrics shows. Returns false if the store is down. */
+static bool update_prometheus_values(jobq__sampler *sampler)
+{
+    bool is_store_up = true;
+
+    if (update_schedules(sampler) < 0)
+        is_store_up = count_error_and_check_store(sampler);
+    if (is_store_up && update_stalled_flows(sampler) < 0)
+        is_store_up = count_error_and_check_store(sampler);
+    return is_store_up;
+}
+
+/* Starts or continues a pass, and returns true if the pass is complete. If it stops at the
+ * deadline, it sets pass.resume_index. */
+static bool advance_pass(jobq__sampler *sampler, int64_t deadline_ms)
+{
+    const size_t first = sampler->pass.resume_index;
+
+    sampler->pass.resume_index = 0;
     if (first == 0 && (update_queue_names(sampler) < 0 || update_workers(sampler) < 0)) {
         count_error_and_check_store(sampler);
         return false;
@@ -292,73 +334,78 @@ static bool update_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
         jobq__queue_sample *queue = sampler->snapshot.queues[i];
 
         if (i > first && jobq__clock_mono_ms() >= deadline_ms) {
-            sampler->resume_index = i;
+            sampler->pass.resume_index = i;
             return false;
         }
         /* A pass can be long, and a user should see the effect of an action before it ends. */
         if (!update_changed_queues(sampler))
             return false;
-        if ((update_metrics(sampler, queue) < 0 || update_stats(sampler, queue) < 0) &&
-            !count_error_and_check_store(sampler))
+        if (!update_queue(sampler, queue))
             return false;
     }
-    if (sampler->is_inline) /* the rest is for /metrics, which an embedded dashboard lacks */
+    if (sampler->is_inline) /* an embedded dashboard has no /metrics */
         return true;
-    return (update_schedules(sampler) == 0 || count_error_and_check_store(sampler)) &&
-           (update_stalled_flows(sampler) == 0 || count_error_and_check_store(sampler));
+    return update_prometheus_values(sampler);
 }
 
 /* Sets when the budget allows the next pass. The caller holds the lock.
  *
- * The budget is a token bucket: every BUDGET_DIVISOR ms earn 1 ms of work, and at most
- * `max_saved_ms` can be saved. pass_allowed_at_ms is the time at which the balance is zero. A pass
- * of 200 ms moves it 10 seconds forward. If it is then still in the past, there is no delay. */
+ * Each millisecond of work moves pass_allowed_at_ms forward by BUDGET_DIVISOR ms, so a pass of
+ * 200 ms moves it by 10 seconds. Unused budget shows as a time in the past: if the pass has been
+ * allowed for 30 seconds, the new time is 20 seconds ago, and the next pass need not wait. At most
+ * `max_saved_ms` of work can be saved in this way. */
 static void schedule_next_pass(jobq__sampler *sampler, int64_t start_ms, int64_t end_ms,
                                int64_t max_saved_ms)
 {
-    const int64_t saved_since_ms = start_ms - max_saved_ms * BUDGET_DIVISOR;
+    const int64_t earliest_ms = start_ms - max_saved_ms * BUDGET_DIVISOR;
 
-    if (sampler->pass_allowed_at_ms < saved_since_ms)
-        sampler->pass_allowed_at_ms = saved_since_ms;
+    if (sampler->pass_allowed_at_ms < earliest_ms)
+        sampler->pass_allowed_at_ms = earliest_ms;
     /* A forced pass runs before the budget allows it. The delays of such passes must not add up. */
     if (sampler->pass_allowed_at_ms > start_ms)
         sampler->pass_allowed_at_ms = start_ms;
     sampler->pass_allowed_at_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
 }
 
+/* Returns how much unused budget may be kept. A page of an embedded dashboard makes several
+ * requests at once. With saved budget, each of them would count a large store again. */
+static int64_t max_saved_budget_ms(jobq__sampler *sampler, bool is_pass_complete)
+{
+    if (sampler->is_inline && is_pass_complete && jobq__sampler_is_store_large(sampler))
+        return 0;
+    return SAVED_BUDGET_MS;
+}
+
+/* Advances the pass, and charges the time that it takes to the budget. */
 static void run_pass(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
     const bool is_first_pass = snapshot->sampled_at_ms == 0;
     const int64_t start_ms = jobq__clock_mono_ms();
     const int64_t deadline_ms = sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX;
-    int64_t end_ms, max_saved_ms = SAVED_BUDGET_MS;
+    int64_t end_ms, max_saved_ms;
     bool is_complete;
 
-    if (sampler->resume_index == 0) {
-        sampler->pass_started_at_ms = jobq__clock_wall_ms();
-        sampler->pass_spent_ms = 0;
+    if (sampler->pass.resume_index == 0) {
+        sampler->pass.started_at_ms = jobq__clock_wall_ms();
+        sampler->pass.spent_ms = 0;
     }
-    is_complete = update_all_queues(sampler, deadline_ms);
+    is_complete = advance_pass(sampler, deadline_ms);
     end_ms = jobq__clock_mono_ms();
-    sampler->pass_spent_ms += end_ms - start_ms;
-
-    /* A dashboard page makes several requests at once. With saved budget, each of them would count
-     * a large store again. */
-    if (sampler->is_inline && is_complete && jobq__sampler_is_store_large(sampler))
-        max_saved_ms = 0;
+    sampler->pass.spent_ms += end_ms - start_ms;
+    max_saved_ms = max_saved_budget_ms(sampler, is_complete);
 
     pthread_mutex_lock(&sampler->lock);
     /* Until the first pass is complete, its time so far is the best estimate of its duration. */
-    if (is_complete || (is_first_pass && sampler->resume_index > 0))
-        snapshot->pass_ms = sampler->pass_spent_ms;
+    if (is_complete || (is_first_pass && sampler->pass.resume_index > 0))
+        snapshot->pass_ms = sampler->pass.spent_ms;
     /* The first pass is not charged, because it reads a day of history. Neither is a timeout during
      * an outage, which would delay the recovery. */
     if (!is_first_pass && snapshot->is_store_up)
         schedule_next_pass(sampler, start_ms, end_ms, max_saved_ms);
     if (is_complete) {
         sampler->pass_forced_at_ms = end_ms + MAX_PASS_INTERVAL_MS;
-        snapshot->sampled_at_ms = sampler->pass_started_at_ms;
+        snapshot->sampled_at_ms = sampler->pass.started_at_ms;
     }
     pthread_mutex_unlock(&sampler->lock);
 }
@@ -427,6 +474,15 @@ static void request_refresh(jobq__sampler *sampler)
     pthread_cond_broadcast(&sampler->condition);
 }
 
+/* Notes that a client uses this kind of data, and requests a refresh if none has used it lately.
+ * The caller holds the lock. */
+static void keep_active(jobq__sampler *sampler, jobq__sample_kind kind, int64_t now_ms)
+{
+    if (now_ms >= sampler->active_until_ms[kind])
+        request_refresh(sampler);
+    sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
+}
+
 void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
 {
     jobq__queue_sample *queue;
@@ -441,6 +497,7 @@ void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
     pthread_mutex_unlock(&sampler->lock);
 }
 
+/* Fails the request with 503 if the store is known to hang. */
 int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
 {
     int rc = 0;
@@ -454,8 +511,8 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
     return rc;
 }
 
-/* Returns the locked snapshot. It first waits briefly for a refresh if one has been requested,
- * which includes the case that the sampler was idle. */
+/* Returns the locked snapshot. If a refresh is pending, because a request has changed the store or
+ * the sampler was idle, it first waits up to REQUEST_WAIT_MS for the new data. */
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -468,27 +525,22 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
     }
 
     pthread_mutex_lock(&sampler->lock);
-    if (now_ms >= sampler->active_until_ms[kind])
-        request_refresh(sampler);
-    sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
+    keep_active(sampler, kind, now_ms);
     while (sampler->refreshes_completed != sampler->refreshes_requested &&
            jobq__clock_mono_ms() < sampler->wait_until_ms)
         wait_until(sampler, sampler->wait_until_ms);
     return &sampler->snapshot;
 }
 
-/* Returns the locked snapshot as it is. Job lists use it only if there are many queues, so only
- * then does it keep the sampler active. */
+/* Returns the locked snapshot without waiting for a refresh. Job lists use the counts to skip empty
+ * queues, but only if there are many queues. With few queues, the sampler may stay idle. */
 const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
     pthread_mutex_lock(&sampler->lock);
-    if (sampler->snapshot.count > JOBQ__MANY_QUEUES) {
-        if (now_ms >= sampler->active_until_ms[JOBQ__SAMPLE_QUEUES])
-            request_refresh(sampler);
-        sampler->active_until_ms[JOBQ__SAMPLE_QUEUES] = now_ms + IDLE_AFTER_MS;
-    }
+    if (sampler->snapshot.count > JOBQ__MANY_QUEUES)
+        keep_active(sampler, JOBQ__SAMPLE_QUEUES, now_ms);
     return &sampler->snapshot;
 }
 
@@ -518,7 +570,7 @@ static void free_sampler(jobq__sampler *sampler)
 {
     jobq__snapshot_free(&sampler->snapshot);
     if (!sampler->is_inline)
-        jobq_queue_free(sampler->queue);
+        jobq_queue_free(sampler->store);
     pthread_cond_destroy(&sampler->condition);
     pthread_mutex_destroy(&sampler->lock);
     free(sampler);
@@ -541,7 +593,7 @@ jobq__sampler *jobq__sampler_new(bool is_inline)
 
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
 {
-    sampler->queue = queue;
+    sampler->store = queue;
 }
 
 int jobq__sampler_start(jobq__server *server)
@@ -553,7 +605,7 @@ int jobq__sampler_start(jobq__server *server)
         return jobq__server_fail(server, JOBQ_ENOMEM, "cannot start the sampler: out of memory");
 
     request_refresh(sampler);
-    rc = jobq_queue_clone(server->queue, &sampler->queue);
+    rc = jobq_queue_clone(server->queue, &sampler->store);
     if (rc < 0)
         rc = jobq__server_fail(server, rc, "cannot open a second connection to the store: %s",
                                jobq_error_message(jobq_error_last()));

@@ -36,7 +36,9 @@ use JobQueue\Worker as NativeWorker;
  * The master fetches the jobs from the store, the database that holds them. A child goes through startChild(), then
  * prepareForJob() and handleJob() for each job, and finally stopChild().
  *
- * It has dynamic properties because only Laravel 13 declares jobsProcessed and lastJobProcessedAt.
+ * "Native" objects are the extension's. Overridden methods take ...$arguments because their parameters differ between
+ * Laravel versions. The class has dynamic properties because only Laravel 13 declares jobsProcessed and
+ * lastJobProcessedAt.
  *
  * @internal
  */
@@ -56,7 +58,10 @@ final class PoolWorker extends Worker
     private const TIMEOUT_MARKER_SECONDS = 30 * 86400;
 
     private NativeWorker $pool;
+
+    /** Briefly remembers the flags that queue:restart and queue:pause set in Laravel's cache. */
     private ControlFlags $flags;
+
     private string $connectionName;
     private mixed $lastRestart = null;
     private int $startedAtNs;
@@ -70,8 +75,8 @@ final class PoolWorker extends Worker
     /** Whether no job has arrived since prepareForJob() last asked for one, so that WorkerIdle is due. */
     private bool $awaitingJob = false;
 
-    /** The job that this child is running. While it is null, kill() does nothing. */
-    private ?Job $runningJob = null;
+    /** The job that a timeout would interrupt now. Null between jobs and during replayTimeout(). */
+    private ?Job $interruptibleJob = null;
 
     /** @var array{int, ?string}|null the exit status and WorkerStopReason value, once this child is to be replaced */
     private ?array $stopCause = null;
@@ -107,23 +112,7 @@ final class PoolWorker extends Worker
      */
     public function runPool(array $poolOptions, \Closure $onScaled): int
     {
-        if (!extension_loaded('pcntl') || !extension_loaded('posix')) {
-            throw new \ValueError(
-                'jobqueue:work needs the pcntl and posix extensions. Install them, or use queue:work.',
-            );
-        }
-        if (isset(static::$popCallbacks[$this->name])) {
-            throw new \ValueError(
-                "jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.",
-            );
-        }
-        foreach ($this->app['db']->getConnections() as $name => $connection) {
-            if ($connection->transactionLevel() > 0) {
-                throw new \ValueError(
-                    "jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.",
-                );
-            }
-        }
+        $this->checkRequirements();
 
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
@@ -143,14 +132,13 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Laravel's timeout handler calls this last, to end the process. When reportEarlierTimeout()
-     * runs that handler, the process that timed out is already gone. No job is running in this
-     * process, so it is not killed.
+     * Laravel's timeout handler calls this last, to end the process. It does nothing during replayTimeout(), where the
+     * timeout happened in an earlier process.
      */
     public function kill(...$arguments)
     {
-        if ($this->runningJob) {
-            $this->runningJob->abandon();
+        if ($this->interruptibleJob) {
+            $this->interruptibleJob->abandon();
             parent::kill(...$arguments);
         }
     }
@@ -164,16 +152,20 @@ final class PoolWorker extends Worker
         try {
             parent::process($connectionName, $job, $options, ...$arguments);
         } catch (\Throwable $e) {
-            if (!($job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error)) {
+            $isCancellation = $job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error;
+            if (!$isCancellation) {
                 throw $e;
             }
         }
     }
 
     /**
-     * Also reports the failures that Laravel could not see when they happened: a job that jobqueue itself has failed
-     * (DeadJob), and a timeout that killed its process. Laravel calls this method right after JobProcessing, so
-     * packages have restored the job's tenant and context, and the events are those of a job without tries left.
+     * Also reports two failures that Laravel could not see when they happened:
+     * - jobqueue itself has failed the job, for example because it was cancelled (see handleDeadJob()).
+     * - The previous attempt timed out, and its process was killed.
+     *
+     * They are reported here because Laravel calls this method right after JobProcessing, whose listeners restore the
+     * job's tenant and context. The application sees the same events as for a job without tries left.
      */
     protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
     {
@@ -199,8 +191,9 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Called by Laravel 12. A queue counts as paused only if the store confirms Laravel's flag, because `jobqueue
-     * resume` cannot clear that flag. The master obeys the store, but the flag lets a child notice a pause sooner.
+     * Called by Laravel 12. queue:pause records a pause both in Laravel's cache and in the store. `jobqueue resume`
+     * clears only the store, so the flag in the cache counts only if the store agrees. The master also stops fetching
+     * from a paused queue, but this check lets a child notice the pause sooner.
      */
     protected function queuePaused($connectionName, $queue, ...$arguments)
     {
@@ -223,6 +216,28 @@ final class PoolWorker extends Worker
                 ),
             ),
         );
+    }
+
+    /** @throws \ValueError if the pool cannot run in this process */
+    private function checkRequirements(): void
+    {
+        if (!extension_loaded('pcntl') || !extension_loaded('posix')) {
+            throw new \ValueError(
+                'jobqueue:work needs the pcntl and posix extensions. Install them, or use queue:work.',
+            );
+        }
+        if (isset(static::$popCallbacks[$this->name])) {
+            throw new \ValueError(
+                "jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.",
+            );
+        }
+        foreach ($this->app['db']->getConnections() as $name => $connection) {
+            if ($connection->transactionLevel() > 0) {
+                throw new \ValueError(
+                    "jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.",
+                );
+            }
+        }
     }
 
     /** Returns the options of JobQueue\Worker: $poolOptions, the connection's settings, and queue:work's options. */
@@ -248,8 +263,8 @@ final class PoolWorker extends Worker
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,
                     ),
-                    // The start of the last attempt is stored in advance, so that it cannot run twice if the whole
-                    // worker is killed. A job with its own tries overrides this number.
+                    // From this attempt on, the start is stored before the job runs. A job with --tries=1 then does not
+                    // run again after the whole worker is killed. A job with its own tries overrides this number.
                     'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
                     'recycleJobs' => max((int) $options->maxJobs, 0),
                     'recycleTime' => max((float) $options->maxTime, 0),
@@ -267,8 +282,8 @@ final class PoolWorker extends Worker
     private function startChild(): void
     {
         $this->app->make(TransactionGuard::class)->workerStarted();
-        // Each child reads this itself, because the master could not fork the booted application once it had connected
-        // to the cache. An earlier queue:restart reaches the master through the store (Queue::restartPools()).
+        // The master does not read this timestamp, because its children would inherit the connection to the cache. A
+        // queue:restart from before this line is not missed: it also reaches the master, through the store.
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
@@ -285,13 +300,7 @@ final class PoolWorker extends Worker
      */
     private function prepareForJob(): bool
     {
-        $this->stopCause ??= $this->findStopCause();
-        if ($this->stopCause) {
-            // stopChild() checks for queue:restart too, but by then a new child could have taken a job with old code.
-            rescue($this->restartPoolIfFlagged(...), report: false);
-
-            exit(); // In a listener this makes the pool replace the child, unless the pool is stopping.
-        }
+        $this->exitIfChildMustStop();
         if ($this->restartPoolIfFlagged()) {
             return false;
         }
@@ -305,12 +314,34 @@ final class PoolWorker extends Worker
         if ($this->resetScope) {
             ($this->resetScope)();
         }
+        $mayTakeJob = $this->simulatePop();
+        $this->awaitingJob = true;
+        $this->preparedUntilNs = $mayTakeJob ? hrtime(true) + self::PREPARED_FOR_NS : 0;
+
+        return $mayTakeJob;
+    }
+
+    private function exitIfChildMustStop(): void
+    {
+        $this->stopCause ??= $this->findStopCause();
+        if ($this->stopCause) {
+            // Pass on a pending queue:restart first. Otherwise the master could fork a replacement with the old code,
+            // which could take a job before stopChild() requests the restart.
+            rescue($this->restartPoolIfFlagged(...), report: false);
+
+            exit(); // The pool calls stopChild(), and replaces the child unless the pool itself is stopping.
+        }
+    }
+
+    /**
+     * Has Laravel pop from a fake, empty connection, so that it raises its usual events and checks for pauses. Returns
+     * false if all queues are paused.
+     */
+    private function simulatePop(): bool
+    {
         $this->prefetchPauseFlags();
-        // This fetches nothing. It raises Laravel's events, and the probe notes whether any queue is not paused.
         $probe = new PopProbe($this->connectionName);
         $this->getNextJob($probe, $this->queueNames);
-        $this->awaitingJob = true;
-        $this->preparedUntilNs = $probe->popped ? hrtime(true) + self::PREPARED_FOR_NS : 0;
 
         return $probe->popped;
     }
@@ -359,17 +390,18 @@ final class PoolWorker extends Worker
         JobInternals::onInterrupt($native, $this->interruptJob(...));
         $this->awaitingJob = false;
         $this->preparedUntilNs = 0;
-        $this->runningJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
+        $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
         $this->jobsProcessed++;
         try {
             $this->raiseAfterJobPopEvent($this->connectionName, $job);
             $this->runJob($job, $this->connectionName, $this->workerOptions);
         } catch (\Throwable $e) {
-            // This would end queue:work. The cause may be that a deployment has removed the framework's files.
+            // runJob() catches the job's exceptions, so Laravel itself has failed, perhaps because a deployment has
+            // removed its files. queue:work would exit, and so does this child.
             $this->stopCause = [self::EXIT_ERROR, null];
             $this->exceptions->report($e);
         } finally {
-            $this->runningJob = null;
+            $this->interruptibleJob = null;
             $this->lastJobProcessedAt = hrtime(true) / 1e9;
             $job->abandon(); // Releases the job, unless it has been deleted, released or failed.
         }
@@ -387,19 +419,19 @@ final class PoolWorker extends Worker
     private function interruptJob(bool $timedOut, array $place): void
     {
         try {
-            if ($timedOut && $this->runningJob) {
-                $this->runningJob->thrown = $this->runningJob->timeoutError = RecordedException::applyTrace(
-                    parent::timeoutExceededException($this->runningJob),
+            if ($timedOut && $this->interruptibleJob) {
+                $this->interruptibleJob->thrown = $this->interruptibleJob->timeoutError = RecordedException::applyTrace(
+                    parent::timeoutExceededException($this->interruptibleJob),
                     $place,
                 );
-                $this->runTimeoutHandler($this->runningJob);
+                $this->runTimeoutHandler($this->interruptibleJob);
             }
         } catch (\Throwable $e) {
             // The application has asked Laravel to throw timeouts into the job instead of killing the process.
             if ($e instanceof TimeoutExceededException && !(static::$killOnTimeout ?? true)) {
                 throw $e;
             }
-            $this->runningJob->abandon();
+            $this->interruptibleJob->abandon();
             rescue(fn() => $this->exceptions->report($e), report: false);
         }
         posix_kill(getmypid(), SIGKILL);
@@ -433,26 +465,34 @@ final class PoolWorker extends Worker
         }
         $info = $this->driver->native()->find($native->id);
         $previous = last($info->history ?? []);
-        // A timeout that Laravel has seen has an exception class.
-        if (($previous['outcome'] ?? null) !== 'timed_out' || $previous['class'] !== null) {
+        // If PHP code had handled the timeout, the attempt would have recorded the class of Laravel's exception.
+        $isUnreportedTimeout = ($previous['outcome'] ?? null) === 'timed_out' && $previous['class'] === null;
+        if (!$isUnreportedTimeout) {
             return;
         }
 
-        // A run that ends in a wait (see HasSteps) adds no history entry, so later deliveries see the same timeout. The
-        // marker prevents a second report. It has the time instead of the attempt's number, which queue:retry resets.
+        // If this run suspends itself to wait (see HasSteps), it adds nothing to the history, and the next delivery
+        // finds the same timeout. A marker in the cache prevents a second report. The marker identifies the attempt by
+        // its end time, because queue:retry resets the attempt numbers.
         $marker = "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}";
         if (!$this->cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS)) {
             return;
         }
         $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
-        $this->runningJob = null; // Keeps the handler's call of kill() from ending this process.
-        $job->previousAttempt = true;
-        rescue(fn() => $this->runTimeoutHandler($job));
-        $this->runningJob = $job;
-        $job->previousAttempt = false;
+        $this->replayTimeout($job);
         if ($job->hasFailed()) {
             throw $this->timeoutExceededException($job);
         }
+    }
+
+    /** Runs Laravel's timeout handler for the job's previous attempt, without ending this process. */
+    private function replayTimeout(Job $job): void
+    {
+        $this->interruptibleJob = null; // Makes kill() do nothing.
+        $job->previousAttempt = true; // Makes attempts() return the number of the attempt that timed out.
+        rescue(fn() => $this->runTimeoutHandler($job));
+        $this->interruptibleJob = $job;
+        $job->previousAttempt = false;
     }
 
     /**
@@ -533,7 +573,7 @@ final class PoolWorker extends Worker
     {
         $this->raiseIdleEvent();
         if ($this->childStarted) {
-            // The child that replaces this one would not notice the flag.
+            // A replacement would take the timestamp of a pending queue:restart as its baseline, and never restart.
             rescue($this->restartPoolIfFlagged(...), report: false);
         }
         [$status, $reason] =
@@ -554,7 +594,8 @@ final class PoolWorker extends Worker
         try {
             return $callback();
         } catch (\Throwable $e) {
-            if (WorkerInternals::backOff($this->pool, $e)) {
+            $shouldReport = WorkerInternals::backOff($this->pool, $e);
+            if ($shouldReport) {
                 rescue(fn() => $this->exceptions->report($e), report: false);
             }
 

@@ -14,9 +14,10 @@ use JobQueue\UncommittedTransaction;
  * Rolls back the transactions that application code leaves open on Laravel's database connections in a worker. The next
  * jobs would otherwise run inside them. See doc/guides/transactions.md.
  *
- * A transaction is implicit if it may exist only because autocommit is off, and is rolled back silently. Any other is
- * explicit, and leaving it open is an error. An outer transaction was already open when the worker was started, for
- * example by a test, and is left alone.
+ * There are three kinds of open transaction:
+ * - Explicit: the application has begun it, for example with DB::beginTransaction(). It is rolled back and reported.
+ * - Implicit: with MySQL's autocommit off, even a SELECT opens one. It is rolled back silently.
+ * - Outer: it was open before the worker started, for example in a test with RefreshDatabase. It is left alone.
  *
  * @internal
  */
@@ -36,33 +37,39 @@ final class TransactionGuard
 
     public function __construct(private readonly Application $app) {}
 
-    /**
-     * Checks for open transactions after each event of a worker. The listeners that are added in booted() run after the
-     * application's, and before the one with which queue:work inserts into failed_jobs.
-     */
+    /** Registers the listeners that check for open transactions after each event of a worker. */
     public function listen(): void
     {
         $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
-        // This one cleans up after the job's failed(), before the application's listeners run.
+        // The job's failed() may leave a transaction open. End it before the application's JobFailed listeners run.
         $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
-        $this->app->booted(function (): void {
-            $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
-            $this->listenOnJobQueue(
-                [
-                    Events\JobPopping::class,
-                    Events\JobPopped::class,
-                    Events\JobProcessed::class,
-                    Events\JobExceptionOccurred::class,
-                    Events\JobFailed::class,
-                    Events\JobAttempted::class,
-                ],
-                $this->rollBackAndReport(...),
-            );
-            $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
-        });
+        $this->app->booted(fn() => $this->listenAfterApplication());
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
         });
+    }
+
+    /**
+     * Listeners run in the order in which they were added. These are added once the application has booted, so they see
+     * what the application's listeners leave open.
+     */
+    private function listenAfterApplication(): void
+    {
+        // queue:work --once has no loop, so workerStarted() is not called before it takes its job.
+        $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
+        $this->listenOnJobQueue(
+            [
+                Events\JobPopping::class,
+                Events\JobPopped::class,
+                Events\JobProcessed::class,
+                Events\JobExceptionOccurred::class,
+                Events\JobFailed::class,
+                Events\JobAttempted::class,
+            ],
+            $this->rollBackAndReport(...),
+        );
+        // queue:work adds its own JobFailed listener later still, and inserts into failed_jobs there.
+        $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
     }
 
     /** Adds a listener that ignores the jobs and workers of other queue drivers. */
@@ -88,33 +95,44 @@ final class TransactionGuard
     public function noteOuterTransactions(): void
     {
         if (!$this->inWorker) {
-            $this->outerDepths = $this->depths();
+            $this->outerDepths = $this->explicitDepths();
         }
     }
 
     /**
-     * Calls a job's handle(). What it leaves open is rolled back before the middleware continues, which may release a
-     * lock in the database. A transaction that a middleware has begun is checked later.
+     * Calls a job's handle(), and rolls back what it leaves open before the job's middleware continues. Otherwise
+     * WithoutOverlapping could release its database lock inside the transaction, and the rollback would restore it.
      */
     public function aroundHandle(\Closure $handle): mixed
     {
-        // The job may run a worker itself, for which the job's transactions are outer ones. Both fields are therefore
-        // restored afterwards.
-        $outer = $this->outerDepths;
-        $inWorker = $this->inWorker;
+        // The job may run a nested worker, with Artisan::call('queue:work'). That worker must note the job's
+        // transactions as outer ones, so this worker's state is set aside meanwhile.
+        $savedOuterDepths = $this->outerDepths;
+        $wasInWorker = $this->inWorker;
         $this->inWorker = false;
-        $before = $this->depths();
+        $depthsBeforeHandle = $this->explicitDepths();
         try {
             return $handle();
         } finally {
-            $this->outerDepths = $outer;
-            $this->inWorker = $inWorker;
-            foreach ($this->connections() as $name => $connection) {
-                $outerDepth = $outer[$name] ?? 0;
-                $belongsToMiddleware = ($before[$name] ?? 0) !== $outerDepth;
-                if (!$belongsToMiddleware && self::depth($connection) > $outerDepth) {
-                    $this->rollBackConnection($name, $connection);
-                }
+            $this->outerDepths = $savedOuterDepths;
+            $this->inWorker = $wasInWorker;
+            $this->rollBackAfterHandle($savedOuterDepths, $depthsBeforeHandle);
+        }
+    }
+
+    /**
+     * Skips a connection on which a middleware had begun a transaction, because the middleware has yet to commit it.
+     *
+     * @param array<string, int> $outerDepths
+     * @param array<string, int> $depthsBeforeHandle
+     */
+    private function rollBackAfterHandle(array $outerDepths, array $depthsBeforeHandle): void
+    {
+        foreach ($this->connections() as $name => $connection) {
+            $outerDepth = $outerDepths[$name] ?? 0;
+            $belongsToMiddleware = ($depthsBeforeHandle[$name] ?? 0) !== $outerDepth;
+            if (!$belongsToMiddleware && self::explicitDepth($connection) > $outerDepth) {
+                $this->rollBackConnection($name, $connection);
             }
         }
     }
@@ -132,7 +150,7 @@ final class TransactionGuard
             $this->rollBackConnection($name, $connection);
         }
         // Outer transactions that have ended meanwhile are forgotten.
-        $this->outerDepths = $this->outerDepths ? array_intersect_key($this->outerDepths, $this->depths()) : [];
+        $this->outerDepths = $this->outerDepths ? array_intersect_key($this->outerDepths, $this->explicitDepths()) : [];
         $names = $this->unreportedRollbacks;
         $this->unreportedRollbacks = [];
 
@@ -156,7 +174,7 @@ final class TransactionGuard
         $connection?->commit();
     }
 
-    /** Only PDO's MySQL driver can turn autocommit off. It does not see the statement SET autocommit. */
+    /** Only PDO's MySQL driver can turn autocommit off. A change with the SQL "SET autocommit" is not detected. */
     public static function autocommits(\PDO $pdo): bool
     {
         return $pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'mysql' || $pdo->getAttribute(\PDO::ATTR_AUTOCOMMIT);
@@ -194,31 +212,38 @@ final class TransactionGuard
         }
     }
 
+    /** Rolls back all but the outer transactions. An explicit one is noted for rollBack() to report. */
     private function rollBackConnection(int|string $name, Connection $connection): void
     {
-        if (self::depth($connection) > 0) {
+        if (self::explicitDepth($connection) > 0) {
             $this->unreportedRollbacks[] = $name;
         }
         try {
             $outerDepth = $this->outerDepths[$name] ?? 0;
             $connection->rollBack($outerDepth);
             if ($outerDepth === 0) {
+                // Laravel rolls back only the transactions that it has begun itself.
                 foreach (self::pdosInTransaction($connection) as $pdo) {
                     $pdo->rollBack();
                 }
             }
         } catch (\PDOException) {
-            // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded
-            // here.
-            if ($connection->transactionLevel() > 0) {
-                $this->app['db.transactions']->rollback($connection->getName(), 0);
-            }
-            $connection->disconnect();
-            $worker = $this->app['queue.worker'];
-            if ($worker instanceof PoolWorker) {
-                // This makes jobqueue:work replace the process, which also restores the session settings made at boot.
-                $worker->lostConnection = true;
-            }
+            $this->dropConnection($connection);
+        }
+    }
+
+    /** Closes a connection whose rollback has failed, which makes the server roll back. */
+    private function dropConnection(Connection $connection): void
+    {
+        if ($connection->transactionLevel() > 0) {
+            // Discard the callbacks of afterCommit().
+            $this->app['db.transactions']->rollback($connection->getName(), 0);
+        }
+        $connection->disconnect();
+        $worker = $this->app['queue.worker'];
+        if ($worker instanceof PoolWorker) {
+            // This makes jobqueue:work replace the process, which also restores the session settings made at boot.
+            $worker->lostConnection = true;
         }
     }
 
@@ -228,29 +253,28 @@ final class TransactionGuard
         return array_filter(
             $this->connections(),
             fn(Connection $connection, $name) => isset($this->outerDepths[$name])
-                ? self::depth($connection) > $this->outerDepths[$name]
+                ? self::explicitDepth($connection) > $this->outerDepths[$name]
                 : $connection->transactionLevel() > 0 || self::pdosInTransaction($connection),
             ARRAY_FILTER_USE_BOTH,
         );
     }
 
     /** @return array<string, int> the depth of each connection that is in an explicit transaction */
-    private function depths(): array
+    private function explicitDepths(): array
     {
-        return array_filter(array_map(self::depth(...), $this->connections()));
+        return array_filter(array_map(self::explicitDepth(...), $this->connections()));
     }
 
-    /**
-     * The number of nested explicit transactions. Laravel does not count one that was begun with SQL or on the PDO
-     * object.
-     */
-    private static function depth(Connection $connection): int
+    /** The number of nested explicit transactions. */
+    private static function explicitDepth(Connection $connection): int
     {
         $level = $connection->transactionLevel();
         if ($level > 0) {
             return $level;
         }
 
+        // Laravel does not count a transaction that was begun with SQL or on the PDO object. With autocommit on, such a
+        // transaction cannot be implicit.
         return array_filter(self::pdosInTransaction($connection), self::autocommits(...)) ? 1 : 0;
     }
 

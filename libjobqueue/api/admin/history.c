@@ -5,8 +5,11 @@
  * about one per process and second (core/history.h). This file presents them as ordinary jobs in
  * the state "done", so that they can be listed, found and filtered like the others.
  *
- * A reader loads a "page" of several chunks at a time, newest first. In the parameters, `queue` is
- * the client's handle, and `name` is the name of a queue, or NULL for all queues.
+ * A decoded summary is a jobq__ended_attempt, and a chunk is a jobq_activity. Each call of
+ * jobq__history_read() loads the next page of chunks, newest first.
+ *
+ * In the parameters, `queue` is the client's handle, and `name` is the name of a queue, or NULL for
+ * all queues. jobq__count_if_failed() counts store errors, and passes the result through.
  */
 #include "api/admin/history.h"
 
@@ -43,6 +46,7 @@ static int open_reader(jobq_queue *queue, const char *name, jobq__history_reader
     return rc;
 }
 
+/* Reports the size of the history and its limit. */
 int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *history_out)
 {
     int64_t now_ms = 0;
@@ -69,8 +73,8 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_sli
                                          .usage = job->usage,
                                          .worker = job->worker,
                                          .outcome = jobq__slice_text("done")};
-    jobq_slice *history = jobq_batch_alloc(out, sizeof(*history));
-    jobq_record *record = history ? jobq_batch_add(out) : NULL;
+    jobq_slice *attempts = jobq_batch_alloc(out, sizeof(*attempts));
+    jobq_record *record = attempts ? jobq_batch_add(out) : NULL;
 
     jobq__history_entry_write(scratch, &attempt);
     if (!record || scratch->failed)
@@ -84,9 +88,9 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_sli
     record->counters = job->counters;
     record->enqueued_at_ms = job->enqueued_at_ms;
     record->available_at_ms = attempt.started_at_ms - job->wait_ms;
-    record->history = history;
+    record->history = attempts; /* a record's `history` is the list of its attempts */
     record->history_count = 1;
-    return jobq__batch_copy_slice(out, history, jobq__slice(scratch->p, scratch->n)) &&
+    return jobq__batch_copy_slice(out, attempts, jobq__slice(scratch->p, scratch->n)) &&
            jobq__batch_copy_slice(out, &record->id, job->id) &&
            jobq__batch_copy_slice(out, &record->queue, job->queue) &&
            jobq__batch_copy_slice(out, &record->name, job->name) &&
@@ -98,13 +102,13 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_sli
 
 static int info_from_summary(const jobq__ended_attempt *job, jobq_info **info_out)
 {
-    jobq__page *page = jobq__page_new();
+    jobq__page *memory = jobq__page_new(); /* reference-counted; `info` keeps it alive */
     jobq__buf scratch = {0};
     jobq_info *info = NULL;
 
-    if (page && add_record(&page->batch, job, jobq__slice(NULL, 0), &scratch))
-        info = jobq__info_new(page, page->batch.first);
-    jobq__page_release(page);
+    if (memory && add_record(&memory->batch, job, /* cursor */ jobq__slice(NULL, 0), &scratch))
+        info = jobq__info_new(memory, memory->batch.first);
+    jobq__page_release(memory);
     jobq__buf_free(&scratch);
     if (!info)
         return jobq__error_nomem();
@@ -126,8 +130,9 @@ int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_at
 /* ---- listing --------------------------------------------------------------------------------- */
 
 /* The place in the history at which a listing continues. Its text form, the cursor, is
- * "AT_MS.KEY.REMAINING". The summaries are counted from the chunk's oldest, so a deletion can make
- * a listing repeat a job, but never skip one. */
+ * "AT_MS.KEY.REMAINING". After the newest 3 of a chunk's 10 summaries, REMAINING is 7, and the
+ * listing continues with the oldest 7. If one of these is deleted meanwhile, the listing repeats a
+ * job, but it never skips one. */
 typedef struct {
     int64_t at_ms;     /* the time of a chunk, or FROM_NEWEST */
     int64_t key;       /* distinguishes the chunks of one millisecond */
@@ -156,33 +161,44 @@ static jobq_slice format_cursor(position at, char out[CURSOR_SIZE])
     return jobq__slice_text(out);
 }
 
+/* Returns how many of a chunk's oldest summaries follow `after`, or INT64_MAX if all do. The chunks
+ * of one millisecond are listed from the highest key to the lowest. */
+static int64_t count_unlisted(int64_t chunk_at_ms, int64_t chunk_key, position after)
+{
+    if (chunk_at_ms != after.at_ms || chunk_key < after.key)
+        return INT64_MAX;
+    return chunk_key == after.key ? after.remaining : 0;
+}
+
+/* Appends up to `max` of the chunk's summaries to `jobs`, oldest first. Returns their number. */
+static int64_t decode_chunk(const jobq_activity *chunk, int64_t max, jobq__buf *jobs)
+{
+    jobq_slice unread = chunk->data;
+    jobq__ended_attempt job;
+    int64_t count = 0;
+
+    while (count < max && jobq__summary_read(&unread, &job)) {
+        job.queue = chunk->queue;
+        jobq__buf_add(jobs, &job, sizeof(job));
+        count++;
+    }
+    return count;
+}
+
 /* Adds the chunk's summaries that follow `after`, newest first, until `out` has `limit` records. */
 static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after, size_t limit)
 {
-    position at = {chunk->at_ms, jobq__chunk_key(chunk), 0};
     jobq__buf jobs = {0}, scratch = {0};
-    jobq__ended_attempt job;
-    jobq_slice data = chunk->data;
-    int64_t wanted = INT64_MAX;
+    const int64_t key = jobq__chunk_key(chunk);
+    const int64_t count = decode_chunk(chunk, count_unlisted(chunk->at_ms, key, after), &jobs);
+    const jobq__ended_attempt *oldest_first = (const void *)jobs.p;
     char cursor[CURSOR_SIZE];
-    bool ok;
+    bool ok = !jobs.failed;
 
-    /* An earlier page may have returned this chunk, or its newer part. */
-    if (at.at_ms == after.at_ms && at.key >= after.key)
-        wanted = at.key == after.key ? after.remaining : 0;
+    for (int64_t i = count - 1; ok && i >= 0 && out->count < limit; i--) {
+        const position next = {.at_ms = chunk->at_ms, .key = key, .remaining = i};
 
-    /* A chunk can only be decoded oldest first, so its summaries are collected and reversed. */
-    while (at.remaining < wanted && jobq__summary_read(&data, &job)) {
-        job.queue = chunk->queue;
-        jobq__buf_add(&jobs, &job, sizeof(job));
-        at.remaining++;
-    }
-    ok = !jobs.failed;
-    while (ok && at.remaining > 0 && out->count < limit) {
-        const jobq__ended_attempt *array = (const void *)jobs.p;
-
-        at.remaining--;
-        ok = add_record(out, &array[at.remaining], format_cursor(at, cursor), &scratch);
+        ok = add_record(out, &oldest_first[i], format_cursor(next, cursor), &scratch);
     }
 
     jobq__buf_free(&jobs);
@@ -202,6 +218,8 @@ static int add_page(jobq_queue *queue, jobq__history_reader *reader, position af
     return rc;
 }
 
+/* Lists one page, from the cursor `after` ("" for the first page). A page has about a thousand
+ * jobs, or a hundred with `is_short`. */
 int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
                        jobq_list **list_out)
 {
@@ -219,9 +237,13 @@ int jobq__history_list(jobq_queue *queue, const char *name, const char *after, b
     reader.before_ms = start.at_ms + 1; /* for FROM_NEWEST this is 0, which means no bound */
     reader.is_short = is_short;
     rc = add_page(queue, &reader, start, SIZE_MAX, &records);
-    /* The next page begins just before this one. No chunk has a higher key, so none is skipped. */
-    if (!reader.is_at_end)
-        next = format_cursor((position){reader.before_ms - 1, INT64_MAX, 0}, cursor);
+    if (!reader.is_at_end) {
+        /* The read has moved before_ms back past this page. The listing continues in the preceding
+         * millisecond, where the highest possible key selects all chunks. */
+        const position next_page = {.at_ms = reader.before_ms - 1, .key = INT64_MAX};
+
+        next = format_cursor(next_page, cursor);
+    }
     rc = rc < 0 ? rc : jobq__list_from_batch(&records, next, list_out);
     jobq__batch_free(&records);
     return rc;
@@ -246,7 +268,8 @@ int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit, jobq_li
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-/* Sets *out to the page's newest summary with this id, if there is one. */
+/* Sets *out to the page's newest summary with this id, if there is one. The chunks are ordered
+ * newest first but their summaries oldest first, so it is the first matching chunk's last match. */
 static void search_page(const jobq__history_reader *reader, jobq_slice id, jobq__ended_attempt *out)
 {
     jobq__ended_attempt job;
@@ -289,25 +312,34 @@ static int find_summary(jobq_queue *queue, const char *name, jobq_slice id, int6
     return rc;
 }
 
+/* A done job can still be stored, for example for its result, but without its payload. This copies
+ * such a job's arguments from its summary. Summaries are best effort, so an error is ignored. */
+static void fill_missing_arguments(jobq_queue *queue, jobq_slice id, int64_t budget_ms,
+                                   jobq_info *info)
+{
+    const jobq_record *stored = info->record;
+    const bool lacks_payload = stored && stored->state == JOBQ_DONE && stored->body.n == 0;
+    jobq_info *summary = NULL;
+
+    if (lacks_payload && find_summary(queue, stored->queue.p, id, budget_ms, &summary) == 0)
+        jobq__info_copy_arguments(info, summary);
+    jobq_info_free(summary);
+}
+
 /* Looks for a job among the stored jobs of all queues, and then in the history of the queue
  * `name`. */
 static int find_job(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
                     jobq_info **info_out)
 {
     const int rc = jobq_queue_find(queue, id.p, id.n, info_out);
-    const jobq_record *stored = rc == 0 ? (*info_out)->record : NULL;
-    jobq_info *summary = NULL;
 
-    /* A done job that is stored without its payload gets its arguments from its summary. Summaries
-     * are best effort, so an error is ignored. */
-    if (stored && stored->state == JOBQ_DONE && stored->body.n == 0 &&
-        find_summary(queue, stored->queue.p, id, budget_ms, &summary) == 0)
-        jobq__info_copy_arguments(*info_out, summary);
-    jobq_info_free(summary);
+    if (rc == 0)
+        fill_missing_arguments(queue, id, budget_ms, *info_out);
     if (rc != JOBQ_ENOTFOUND || !id.p)
         return rc;
-    return jobq__check_id(id.p, id.n) < 0 ? jobq__error_job_not_found(id)
-                                          : find_summary(queue, name, id, budget_ms, info_out);
+    if (jobq__check_id(id.p, id.n) < 0) /* no job can have this id, so skip the search */
+        return jobq__error_job_not_found(id);
+    return find_summary(queue, name, id, budget_ms, info_out);
 }
 
 int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
@@ -337,12 +369,19 @@ static int compare_items(const void *a, const void *b)
 
 static int index_chunk(jobq__history_index *index, const jobq_activity *chunk)
 {
-    jobq_slice rest = jobq__arena_slice(&index->arena, chunk->data.p, chunk->data.n);
+    jobq_slice unread = jobq__arena_slice(&index->arena, chunk->data.p, chunk->data.n);
+    jobq_slice summary_start = unread;
     jobq__ended_attempt job;
 
-    for (jobq_slice data = rest; rest.p && jobq__summary_read(&rest, &job); data = rest)
-        jobq__buf_add(&index->items, &(index_item){job.id, data}, sizeof(index_item));
-    return rest.p && !index->items.failed ? 0 : jobq__error_nomem();
+    if (!unread.p)
+        return jobq__error_nomem();
+    while (jobq__summary_read(&unread, &job)) {
+        const index_item item = {.id = job.id, .data = summary_start};
+
+        jobq__buf_add(&index->items, &item, sizeof(item));
+        summary_start = unread;
+    }
+    return index->items.failed ? jobq__error_nomem() : 0;
 }
 
 int jobq__history_index_load(jobq__history_index *index, jobq_queue *queue, jobq_slice name)
@@ -355,7 +394,8 @@ int jobq__history_index_load(jobq__history_index *index, jobq_queue *queue, jobq
     if (!index->queue.p)
         return jobq__error_nomem();
 
-    for (rc = open_reader(queue, index->queue.p, &reader); rc == 0 && !reader.is_at_end;) {
+    rc = open_reader(queue, index->queue.p, &reader);
+    while (rc == 0 && !reader.is_at_end) {
         rc = jobq__count_if_failed(queue, jobq__history_read(&reader));
         for (size_t i = 0; i < reader.count && rc == 0; i++)
             rc = index_chunk(index, &reader.chunks[i]);

@@ -9,14 +9,12 @@
  *   2. kv_commit.lua applies the decisions atomically and releases the claim.
  *
  * Both can also be called without a claim. This file only builds their arguments and parses their
- * replies, which the scripts list. Terms:
+ * replies, which the scripts list.
  *
- *   lane, group  a list of jobs that wait for the same limits
- *   arrival      the number of jobs that have newly joined such a list
- *   admission    makes the first jobs of such a list ready
- *   move         puts a waiting job into another lane or position
- *   message      opaque data that is appended to the journal
- *   route        a store-wide entry that maps a job id to its queue
+ * For example, with a limit of 2 running jobs per customer, each customer's jobs wait in a list of
+ * their own, called a group or lane. The read reports that 5 jobs have joined one list (an
+ * "arrival"). The commit deletes the arrival, makes the first 2 jobs ready (an "admission"), and
+ * stores the limit's new state in the key-value data.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -134,8 +132,8 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
 enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
 enum {
     COMMIT_FIXED_ARGS = 6,
-    LIST_LENGTH_ARGS = 7,
-    PUSH_ARGS = RDS_ITEM_ARGS + 1,
+    LIST_LENGTH_ARGS = 7,          /* seven lists, each preceded by its length */
+    PUSH_ARGS = RDS_ITEM_ARGS + 1, /* the job, and ignore_capacity */
     ADMISSION_ARGS = 4
 };
 
@@ -164,62 +162,101 @@ static void add_writes(rds_conn *conn, const jobq_kv_commit *commit, size_t dele
             jobq__redis_add_slice(conn, commit->writes[i].key);
 }
 
+static void add_little_endian(rds_store *store, uint64_t value)
+{
+    jobq__redis_write_le(jobq__redis_scratch(store), value, sizeof(value));
+    jobq__redis_add_buf(&store->conn, &store->scratch);
+}
+
+/* If the group has fewer than `count` jobs, the script reports the shortfall in the journal,
+ * together with `mark`, a number that only the coordinator interprets. */
 static void add_admission(rds_store *store, const jobq_admission *admission)
 {
     jobq__redis_add_slice(&store->conn, admission->group);
     jobq__redis_add_int(&store->conn, admission->count);
     jobq__redis_add_int(&store->conn, admission->flags);
-    jobq__redis_write_le(jobq__redis_scratch(store), (uint64_t)admission->mark, 8);
-    jobq__redis_add_buf(&store->conn, &store->scratch);
+    add_little_endian(store, (uint64_t)admission->mark);
 }
 
+/* Moves a waiting job to another lane or position. `admission` holds JOBQ_ADMISSION_* flags. */
 static void add_move(rds_conn *conn, const jobq_move *move)
 {
+    /* The job as the coordinator saw it. The script skips the move if the job has changed. */
     jobq__redis_add_slice(conn, move->job->id);
     jobq__redis_add_slice(conn, move->job->lane);
     jobq__redis_add_int(conn, move->job->available_at_ms);
     jobq__redis_add_int(conn, move->job->admission);
+
+    /* The destination. */
     jobq__redis_add_slice(conn, move->lane);
     jobq__redis_add_int(conn, move->available_at_ms);
     jobq__redis_add_int(conn, move->admission);
     jobq__redis_add_int(conn, move->goes_first);
 }
 
+/* Messages are opaque data that is appended to the journal, for a later run of the coordinator. */
+static void add_messages(rds_conn *conn, const jobq_kv_commit *commit)
+{
+    jobq__redis_add_int(conn, (int64_t)commit->message_count);
+    for (size_t i = 0; i < commit->message_count; i++)
+        jobq__redis_add_slice(conn, commit->messages[i]);
+}
+
+static void add_pushes(rds_store *store, const jobq_kv_commit *commit)
+{
+    jobq__redis_add_int(&store->conn, PUSH_ARGS * (int64_t)commit->push_count);
+    for (size_t i = 0; i < commit->push_count; i++) {
+        jobq__redis_add_item(store, &commit->pushes[i], /* may_replace */ false);
+        jobq__redis_add_int(&store->conn, commit->pushes[i].ignore_capacity);
+    }
+}
+
+/* The Redis protocol needs the number of arguments before the arguments themselves. */
+static size_t count_commit_args(const jobq_kv_commit *commit, size_t deletions)
+{
+    size_t count = COMMIT_FIXED_ARGS + LIST_LENGTH_ARGS;
+
+    count += 2 * (commit->write_count - deletions); /* key, value */
+    count += deletions;                             /* key */
+    count += commit->entry_count;                   /* id of a processed journal entry */
+    count += 2 * commit->arrival_count;             /* group, number of jobs */
+    count += commit->message_count;
+    count += PUSH_ARGS * commit->push_count;
+    count += ADMISSION_ARGS * commit->admission_count;
+    count += RDS_MOVE_ARGS * commit->move_count;
+    return count;
+}
+
+/* A server that is out of memory must still accept the commits that let stored jobs run, or it
+ * could never drain. The caller can mark a commit as such. A commit with a claim needs no mark,
+ * unless it adds new jobs that must fit into the queue's capacity. */
+static bool is_allowed_at_maxmemory(const jobq_kv_commit *commit)
+{
+    return commit->helps_to_drain || (commit->claim != 0 && !commit->must_fit);
+}
+
 static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
 {
     const size_t deletions = count_deletions(commit);
-    /* A full server must still accept commits that advance stored jobs, or it could never drain.
-     * Commits with a claim are of that kind, unless they add jobs that need capacity. */
-    const bool is_allowed_at_maxmemory =
-        (commit->claim != 0 && !commit->must_fit) || commit->helps_to_drain;
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
-                             COMMIT_FIXED_ARGS + LIST_LENGTH_ARGS + 2 * commit->write_count -
-                                 deletions + commit->entry_count + 2 * commit->arrival_count +
-                                 commit->message_count + PUSH_ARGS * commit->push_count +
-                                 ADMISSION_ARGS * commit->admission_count +
-                                 RDS_MOVE_ARGS * commit->move_count);
+                             count_commit_args(commit, deletions));
     jobq__redis_add_int(conn, commit->claim);
     jobq__redis_add_int(conn, commit->wake_at_ms);
     jobq__redis_add_int(conn, commit->flags);
     jobq__redis_add_int(conn, commit->must_fit);
     jobq__redis_add_int(conn, registered);
-    jobq__redis_add_int(conn, is_allowed_at_maxmemory);
+    jobq__redis_add_int(conn, is_allowed_at_maxmemory(commit));
 
     add_writes(conn, commit, deletions);
-    jobq__redis_add_journal_deletions(conn, commit);
-    jobq__redis_add_int(conn, (int64_t)commit->message_count);
-    for (size_t i = 0; i < commit->message_count; i++)
-        jobq__redis_add_slice(conn, commit->messages[i]);
-    jobq__redis_add_int(conn, PUSH_ARGS * (int64_t)commit->push_count);
-    for (size_t i = 0; i < commit->push_count; i++) {
-        jobq__redis_add_item(store, &commit->pushes[i], /* may_replace */ false);
-        jobq__redis_add_int(conn, commit->pushes[i].ignore_capacity);
-    }
+    jobq__redis_add_journal_deletions(conn, commit); /* the processed entries and arrivals */
+    add_messages(conn, commit);
+    add_pushes(store, commit);
     jobq__redis_add_int(conn, ADMISSION_ARGS * (int64_t)commit->admission_count);
     for (size_t i = 0; i < commit->admission_count; i++)
         add_admission(store, &commit->admissions[i]);
+    /* The moves are the last list, so they need no length. */
     for (size_t i = 0; i < commit->move_count; i++)
         add_move(conn, &commit->moves[i]);
 }
@@ -244,7 +281,7 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
-    if (reply->type == RDS_NIL)
+    if (reply->type == RDS_NIL) /* the queue must be registered first */
         return RDS_NOT_STORED;
 
     commit->now_ms = jobq__redis_next_int(&iter);
@@ -277,13 +314,16 @@ static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
     int rc;
 
     add_commit_script(store, commit, registered);
+    /* Maintenance makes delayed jobs ready. On a Cluster the script cannot reach the store-wide key
+     * that schedules it, so a second command in the same round trip does. */
     if (store->cluster && has_delayed_pushes(commit))
         jobq__redis_schedule_maintenance(store, commit->queue);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
     return rc ? rc : read_commit_reply(store, replies[0], commit);
 }
 
-/* Whether a pushed job needs a route, because its id lacks the hash of its queue's name. */
+/* A lookup by id must find the job's queue. A generated id contains a hash of the queue's name. Any
+ * other id needs a route: a store-wide entry that maps the id to the queue. */
 static bool needs_routes(const jobq_kv_commit *commit)
 {
     for (size_t i = 0; i < commit->push_count; i++)
@@ -310,10 +350,11 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
 /* Waits for replicas to acknowledge the commit, as commit->replicas requests:
  *
  *   LIKE_PUSH            Waits as long as a push does, and fails on a timeout.
- *   BEFORE_OTHER_QUEUES  Later commits to other queues depend on this one. Only a Cluster, whose
- *                        masters fail over separately, could keep those and lose this one. The
- *                        wait is short, because the worker starts no jobs meanwhile. A failure
- *                        only sets `unreplicated`, and the coordinator tries again later. */
+ *   BEFORE_OTHER_QUEUES  This commit to queue A must not be lost if a later commit to queue B
+ *                        survives. Only a Cluster needs the wait, because A's master can fail over
+ *                        without B's. The wait is short, because the worker starts no jobs
+ *                        meanwhile. A failure only sets `unreplicated`, and the coordinator tries
+ *                        again later. */
 static int wait_for_commit_replicas(rds_store *store, jobq_kv_commit *commit)
 {
     enum { WORKER_WAIT_DIVISOR = 20 };
@@ -345,9 +386,13 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
             rc = register_and_commit(store, commit);
     }
 
-    if (rc == 0 && commit->result == 0 && store->wait_replicas > 0)
+    if (rc != 0 || commit->result != 0)
+        return rc;
+
+    if (store->wait_replicas > 0)
         rc = wait_for_commit_replicas(store, commit);
-    if (rc == 0 && commit->result == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
+    /* Like a push, fail if Sentinel has meanwhile replaced the master that took the write. */
+    if (rc == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
         return jobq__redis_confirm_master(store);
     return rc;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Parses cron expressions into one bit set per field, and searches for the next matching time.
+ * Bit i of a set stands for the value i: the hours "1-3,6" set the bits 1, 2, 3 and 6.
  */
 #include "orchestration/schedules/cron.h"
 
@@ -17,10 +18,9 @@ enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
 enum { NAME_LENGTH = 3, DAY_MINUTES = 1440 };
 enum { LAST_DAY = 0 }; /* no month has a day 0, so that bit stands for "L", the last day */
 enum { SUNDAY = 0, SUNDAY_AS_7 = 7 }; /* cron accepts both numbers */
-/* Items such as "fri#2" and "friL" set bit WEEK_DAYS * week + weekday of jobq__cron.nth_weekdays,
- * where `week` is 1 to MAX_WEEK, or LAST_WEEK. The parser returns one set per field, so it keeps
- * these bits above the plain weekdays, shifted by FIRST_NTH_BIT. */
-enum { FIRST_NTH_BIT = 8, WEEK_DAYS = 7, LAST_WEEK = 0, MAX_WEEK = 5 };
+/* An "nth weekday" is an item such as "fri#2" (the month's second Friday, week 2) or "friL" (its
+ * last Friday, LAST_WEEK). These items have a set of their own; see nth_weekday_bit(). */
+enum { WEEK_DAYS = 7, LAST_WEEK = 0, MAX_WEEK = 5 };
 
 static const struct {
     const char *label, *allowed;
@@ -55,7 +55,25 @@ static uint64_t range_set(int from, int to, int step)
     return set;
 }
 
+static uint64_t all_values(int field)
+{
+    return range_set(fields[field].min, fields[field].max, 1);
+}
+
+static int nth_weekday_bit(int week, int weekday)
+{
+    return WEEK_DAYS * week + weekday;
+}
+
 /* ---- parsing --------------------------------------------------------------------------------- */
+
+/* jobq__scan_accept(in, "Ll") consumes the next character if it is one of those given. */
+
+/* Reads one or two digits. Returns -1 if there are none. */
+static int read_number(jobq__scanner *in)
+{
+    return (int)jobq__scan_number(in, /* min_digits */ 1, /* max_digits */ 2);
+}
 
 /* Reads a number or a name. Returns -1 if there is neither. */
 static int read_value(jobq__scanner *in, int field)
@@ -71,13 +89,14 @@ static int read_value(jobq__scanner *in, int field)
             return value;
         }
     }
-    return (int)jobq__scan_number(in, 1, 2);
+    return read_number(in);
 }
 
 /* Reads "*", "A" or "A-B", with an optional "/STEP". Returns the empty set if it is invalid. */
 static uint64_t read_range(jobq__scanner *in, int field)
 {
     const int min = fields[field].min, max = fields[field].max;
+    const int max_accepted = field == WEEKDAY ? SUNDAY_AS_7 : max;
     int from = min, to = max, step = 1;
 
     if (!jobq__scan_accept(in, "*")) {
@@ -89,17 +108,15 @@ static uint64_t read_range(jobq__scanner *in, int field)
     }
 
     if (jobq__scan_accept(in, "/"))
-        step = (int)jobq__scan_number(in, 1, 2);
+        step = read_number(in);
     if (field == WEEKDAY && to == SUNDAY && from > to) /* as in "fri-sun" */
         to = SUNDAY_AS_7;
-    if (from < min || to > (field == WEEKDAY ? SUNDAY_AS_7 : max) || step < 1 ||
-        step > max - min + 1)
+    if (from < min || to > max_accepted || step < 1 || step > max - min + 1)
         return 0;
     return range_set(from, to, step);
 }
 
-/* Reads an item such as "friL" (the month's last Friday) or "fri#2" (its second). If there is none,
- * it reads nothing and returns the empty set. */
+/* Reads an nth weekday. If there is none, it consumes nothing and returns the empty set. */
 static uint64_t read_nth_weekday(jobq__scanner *in)
 {
     jobq__scanner rest = *in;
@@ -109,40 +126,53 @@ static uint64_t read_nth_weekday(jobq__scanner *in)
     if (weekday < 0 || weekday > SUNDAY_AS_7)
         return 0;
     if (!jobq__scan_accept(&rest, "Ll")) {
-        week = jobq__scan_accept(&rest, "#") ? (int)jobq__scan_number(&rest, 1, 2) : -1;
+        week = jobq__scan_accept(&rest, "#") ? read_number(&rest) : -1;
         if (week < 1 || week > MAX_WEEK)
             return 0;
     }
     *in = rest;
-    return UINT64_C(1) << (FIRST_NTH_BIT + WEEK_DAYS * week + weekday % WEEK_DAYS);
+    return UINT64_C(1) << nth_weekday_bit(week, weekday % WEEK_DAYS);
 }
 
-static uint64_t read_item(jobq__scanner *in, int field)
+typedef struct {
+    uint64_t values;
+    uint64_t nth_weekdays; /* empty except in the weekday field */
+} field_sets;
+
+/* Adds one item of a list to `sets`. Returns false if the item is invalid. */
+static bool read_item(jobq__scanner *in, int field, field_sets *sets)
 {
     const uint64_t nth_weekday = field == WEEKDAY ? read_nth_weekday(in) : 0;
+    uint64_t range;
 
-    if (field == DAY && jobq__scan_accept(in, "Ll"))
-        return 1u << LAST_DAY;
-    return nth_weekday ? nth_weekday : read_range(in, field);
+    if (nth_weekday) {
+        sets->nth_weekdays |= nth_weekday;
+        return true;
+    }
+    if (field == DAY && jobq__scan_accept(in, "Ll")) {
+        sets->values |= 1u << LAST_DAY;
+        return true;
+    }
+    range = read_range(in, field);
+    sets->values |= range;
+    return range != 0;
 }
 
-/* Reads a comma-separated list. Returns the empty set if it is invalid. */
-static uint64_t read_field(jobq__scanner in, int field)
+/* Reads a comma-separated list, or "?" for any day. Returns false if the field is invalid. */
+static bool read_field(jobq__scanner in, int field, field_sets *sets_out)
 {
-    uint64_t set = 0;
-
-    if ((field == DAY || field == WEEKDAY) && in.end - in.p == 1 && *in.p == '?')
-        return range_set(fields[field].min, fields[field].max, 1);
+    *sets_out = (field_sets){0};
+    if ((field == DAY || field == WEEKDAY) && in.end - in.p == 1 && *in.p == '?') {
+        sets_out->values = all_values(field);
+        return true;
+    }
     do {
-        const uint64_t item = read_item(&in, field);
-
-        if (item == 0)
-            return 0;
-        set |= item;
+        if (!read_item(&in, field, sets_out))
+            return false;
     } while (jobq__scan_accept(&in, ","));
-    if (field == WEEKDAY && contains(set, SUNDAY_AS_7))
-        set |= 1u << SUNDAY;
-    return in.p == in.end ? set : 0;
+    if (field == WEEKDAY && contains(sets_out->values, SUNDAY_AS_7))
+        sets_out->values |= 1u << SUNDAY;
+    return in.p == in.end;
 }
 
 /* Splits at spaces and tabs. Returns the number of words, and stores the first FIELD_COUNT. */
@@ -175,10 +205,11 @@ static jobq_slice expand_alias(jobq_slice expression)
 
 /* Whether a day field is anything but a wildcard for all days. If both day fields are restricted, a
  * date need only match one of them: "0 0 13 * fri" runs on each 13th and on each Friday. */
-static bool is_restricted(jobq__scanner word, int field, uint64_t set)
+static bool is_restricted(jobq__scanner word, int field, field_sets sets)
 {
-    return (*word.p != '*' && *word.p != '?') ||
-           set != range_set(fields[field].min, fields[field].max, 1);
+    const bool starts_with_wildcard = *word.p == '*' || *word.p == '?';
+
+    return !starts_with_wildcard || sets.values != all_values(field) || sets.nth_weekdays != 0;
 }
 
 /* Returns false for an impossible date, such as February 30. */
@@ -199,7 +230,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
     const int length = (int)expression.n;
     jobq__scanner words[FIELD_COUNT];
     const size_t count = split_words(expand_alias(expression), words);
-    uint64_t sets[FIELD_COUNT];
+    field_sets sets[FIELD_COUNT];
     jobq__cron cron;
 
     if (count != FIELD_COUNT)
@@ -209,8 +240,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
             "month, weekday), or @hourly, @daily, @weekly, @monthly or @yearly",
             length, text, count, jobq__plural((int64_t)count));
     for (int i = 0; i < FIELD_COUNT; i++) {
-        sets[i] = read_field(words[i], i);
-        if (sets[i] == 0)
+        if (!read_field(words[i], i, &sets[i]))
             return jobq__error_invalid(
                 "cron",
                 "cron expression \"%.*s\" has the invalid %s \"%.*s\"; expected *, %s, an "
@@ -219,12 +249,12 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
                 fields[i].allowed, fields[i].max - fields[i].min + 1);
     }
 
-    cron = (jobq__cron){.minutes = sets[MINUTE],
-                        .hours = sets[HOUR],
-                        .days = sets[DAY],
-                        .months = sets[MONTH],
-                        .weekdays = sets[WEEKDAY] & range_set(SUNDAY, SUNDAY_AS_7, 1),
-                        .nth_weekdays = sets[WEEKDAY] >> FIRST_NTH_BIT,
+    cron = (jobq__cron){.minutes = sets[MINUTE].values,
+                        .hours = sets[HOUR].values,
+                        .days = sets[DAY].values,
+                        .months = sets[MONTH].values,
+                        .weekdays = sets[WEEKDAY].values,
+                        .nth_weekdays = sets[WEEKDAY].nth_weekdays,
                         .has_minute_wildcard = *words[MINUTE].p == '*',
                         .either_day = is_restricted(words[DAY], DAY, sets[DAY]) &&
                                       is_restricted(words[WEEKDAY], WEEKDAY, sets[WEEKDAY])};
@@ -238,46 +268,53 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
 
 /* ---- matching -------------------------------------------------------------------------------- */
 
-/* `days` counts from 1970-01-01. */
-static bool matches_date(const jobq__cron *cron, int64_t days)
+static bool matches_weekday(const jobq__cron *cron, int weekday, int day, int month_length)
 {
-    const int weekday = jobq__weekday(days);
+    const int week = (day - 1) / WEEK_DAYS + 1;
+    const bool is_last_week = day + WEEK_DAYS > month_length;
+
+    return contains(cron->weekdays, weekday) ||
+           contains(cron->nth_weekdays, nth_weekday_bit(week, weekday)) ||
+           (is_last_week && contains(cron->nth_weekdays, nth_weekday_bit(LAST_WEEK, weekday)));
+}
+
+static bool matches_date(const jobq__cron *cron, int64_t days_since_1970)
+{
     int64_t year;
-    int month, day;
+    int month, day, month_length;
     bool day_matches, weekday_matches;
 
-    jobq__days_to_date(days, &year, &month, &day);
+    jobq__days_to_date(days_since_1970, &year, &month, &day);
     if (!contains(cron->months, month))
         return false;
-    day_matches = contains(cron->days, day) ||
-                  (contains(cron->days, LAST_DAY) && day == jobq__month_length(year, month));
-    weekday_matches =
-        contains(cron->weekdays, weekday) ||
-        contains(cron->nth_weekdays, WEEK_DAYS * ((day - 1) / WEEK_DAYS + 1) + weekday) ||
-        (contains(cron->nth_weekdays, WEEK_DAYS * LAST_WEEK + weekday) &&
-         day + WEEK_DAYS > jobq__month_length(year, month));
+    month_length = jobq__month_length(year, month);
+    day_matches =
+        contains(cron->days, day) || (contains(cron->days, LAST_DAY) && day == month_length);
+    weekday_matches = matches_weekday(cron, jobq__weekday(days_since_1970), day, month_length);
     return cron->either_day ? day_matches || weekday_matches : day_matches && weekday_matches;
 }
 
-/* The search ends within 40 years, the longest distance between two leap days that fall on the
+/* Returns the first matching time at or after `local`. Both are local times, in seconds since 1970.
+ * The search ends within 40 years, the longest distance between two leap days that fall on the
  * same weekday. */
 int64_t jobq__cron_next(const jobq__cron *cron, int64_t local)
 {
     int64_t minutes = (local + 59) / 60;
 
     for (;;) {
+        /* Bit i is set if the minute field matches i minutes later in this hour. */
         const uint64_t rest_of_hour = cron->minutes >> (minutes % 60);
 
         if (!matches_date(cron, minutes / DAY_MINUTES))
-            minutes += DAY_MINUTES - minutes % DAY_MINUTES;
+            minutes += DAY_MINUTES - minutes % DAY_MINUTES; /* to the next midnight */
         else if (!contains(cron->hours, minutes % DAY_MINUTES / 60) || rest_of_hour == 0)
-            minutes += 60 - minutes % 60;
+            minutes += 60 - minutes % 60; /* to the next full hour */
         else
-            return (minutes + __builtin_ctzll(rest_of_hour)) * 60;
+            return (minutes + __builtin_ctzll(rest_of_hour)) * 60; /* the lowest set bit */
     }
 }
 
 bool jobq__cron_matches_every_hour(const jobq__cron *cron)
 {
-    return cron->hours == range_set(fields[HOUR].min, fields[HOUR].max, 1);
+    return cron->hours == all_values(HOUR);
 }

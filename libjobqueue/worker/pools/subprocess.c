@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor's handle on the worker process of one pool (supervisor.h): starts the process,
- * reads the lines in which it reports its state, and passes signals on to it.
+ * The supervisor (supervisor.h) runs one worker process for each configured pool. This file starts
+ * such a process, reads the lines in which it reports its state, and passes signals on to it.
  *
  * Signals are sent as bytes over a socket, because a real signal could kill an application that is
  * still loading. channel.h defines the protocol, and channel.c is the worker's side.
@@ -22,6 +22,9 @@
 #include "worker/common/spawn.h"
 #include "worker/pools/release.h"
 
+/* What these signals mean to a worker. For a restart, it finishes its running jobs and exits. */
+enum { PAUSE_SIGNAL = SIGUSR2, RESTART_SIGNAL = SIGHUP };
+
 static void write_signal_byte(const jobq__subprocess *process, int signal_number)
 {
     const char byte = (char)signal_number;
@@ -37,13 +40,13 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool pau
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     process->fd = ends[0];
-    /* This environment variable tells the process its socket, its parent, the restart requests to
-     * ignore, the stable part of its worker id, and its pool. */
+    /* This environment variable tells the process its socket, its parent, the restart requests that
+     * the pool's previous process has obeyed, the stable part of its worker id, and its pool. */
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
                  ends[1], (int)getpid(), (long long)process->seen.generation,
                  (long long)process->seen.control_version, (unsigned)process->instance, pool);
     if (paused)
-        write_signal_byte(process, SIGUSR2); /* the worker reads this before its first job */
+        write_signal_byte(process, PAUSE_SIGNAL); /* the worker reads this before its first job */
     process->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
     close(ends[1]);
     if (process->pid < 0)
@@ -63,25 +66,38 @@ static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
     return true;
 }
 
+/* Parses "FLAGS GENERATION CONTROL_VERSION". The flags (JOBQ__REPORT_*) are the worker's state. The
+ * two counters identify the last restart request that the worker has seen. */
+static void read_report(jobq__subprocess *process, char *text)
+{
+    process->flags = strtoll(text, &text, 10);
+    process->seen.generation = strtoll(text, &text, 10);
+    process->seen.control_version = strtoll(text, &text, 10);
+    process->reported_ms = jobq__clock_mono_ms();
+}
+
+static void handle_message(jobq__subprocess *process, const char *keyword, char *text)
+{
+    if (strcmp(keyword, "file") == 0 && process->files) /* a source file for --reload to watch */
+        jobq__watch_list_add(process->files, text);
+    else if (strcmp(keyword, "pools") == 0) /* the pool names in the application's configuration */
+        jobq__format(process->pools, sizeof(process->pools), "%s", text);
+    else if (strcmp(keyword, "report") == 0)
+        read_report(process, text);
+}
+
+/* Handles the lines that have arrived. Each has the form "KEYWORD TEXT". */
 void jobq__subprocess_read(jobq__subprocess *process)
 {
-    char line[JOBQ__CHANNEL_LINE_SIZE], *text;
+    char line[JOBQ__CHANNEL_LINE_SIZE];
 
     while (read_line(process->fd, line)) {
-        text = strchr(line, ' ');
-        if (!text)
+        char *space = strchr(line, ' ');
+
+        if (!space)
             continue;
-        *text++ = '\0';
-        if (strcmp(line, "file") == 0 && process->files) {
-            jobq__watch_list_add(process->files, text);
-        } else if (strcmp(line, "pools") == 0) {
-            jobq__format(process->pools, sizeof(process->pools), "%s", text);
-        } else if (strcmp(line, "report") == 0) {
-            process->flags = strtoll(text, &text, 10);
-            process->seen.generation = strtoll(text, &text, 10);
-            process->seen.control_version = strtoll(text, &text, 10);
-            process->reported_ms = jobq__clock_mono_ms();
-        }
+        *space = '\0';
+        handle_message(process, line, space + 1);
     }
 }
 
@@ -90,25 +106,35 @@ bool jobq__is_stop_signal(int signal_number)
     return signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT;
 }
 
-/* Passes a signal on. A process that is still loading (it has reported no flags) is killed instead
- * if the signal would stop it.
+/* A worker sends its first report once the application has loaded. Every report has some flag. */
+static bool has_loaded(const jobq__subprocess *process)
+{
+    return process->flags != 0;
+}
+
+static void kill_with_descendants(jobq__subprocess *process)
+{
+    process->killed = true;
+    kill(-process->pid, SIGKILL);
+    kill(process->pid, SIGKILL); /* it may not have created its process group yet */
+}
+
+/* Passes a signal on. A process that is to stop or restart while still loading is killed instead.
  *
- * That cannot hit a running job. A worker sends its first report, then reads the socket, and only
- * then takes jobs. So if it has not reported after the byte was written, it will see the byte
- * before it takes any. */
+ * The kill cannot hit a running job. A worker sends its first report, then reads the socket, and
+ * only then takes jobs. This function writes the signal before it looks for a report, so a worker
+ * that finishes loading just before the kill finds the signal and takes no job. */
 void jobq__subprocess_signal(jobq__subprocess *process, int signal_number)
 {
     write_signal_byte(process, signal_number);
     jobq__subprocess_read(process);
     if (process->flags & JOBQ__REPORT_INLINE) {
-        /* A worker without children does not read the socket. SIGQUIT replaces SIGHUP, which it
-         * would ignore under nohup. */
-        kill(process->pid, signal_number == SIGHUP ? SIGQUIT : signal_number);
-    } else if (process->flags) {
+        /* An inline worker runs the jobs itself and does not read the socket, so it needs a real
+         * signal. For a restart it gets SIGQUIT, because it would ignore SIGHUP under nohup. */
+        kill(process->pid, signal_number == RESTART_SIGNAL ? SIGQUIT : signal_number);
+    } else if (has_loaded(process)) {
         kill(process->pid, SIGCHLD); /* wakes it, so that it reads the socket */
-    } else if (signal_number == SIGHUP || jobq__is_stop_signal(signal_number)) {
-        process->killed = true;
-        kill(-process->pid, SIGKILL);
-        kill(process->pid, SIGKILL);
+    } else if (signal_number == RESTART_SIGNAL || jobq__is_stop_signal(signal_number)) {
+        kill_with_descendants(process);
     }
 }

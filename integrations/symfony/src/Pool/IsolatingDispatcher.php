@@ -20,14 +20,16 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTranspor
  * The event dispatcher of the Messenger worker in a child process of jobqueue:work.
  *
  * Under messenger:consume, an exception in a listener ends the worker. Here it is logged, and affects neither the other
- * listeners nor other messages. The public properties tell SteppedWorker and Pool what has happened in a turn, that is,
- * in one iteration of the worker's loop.
+ * listeners nor other messages.
+ *
+ * Pool receives the jobs, and has SteppedWorker run Messenger's loop one iteration (a turn) at a time. Both classes
+ * read the public properties to learn what has happened in the turn.
  *
  * @internal
  */
 final class IsolatingDispatcher implements EventDispatcherInterface
 {
-    /** Why Messenger could not send a message of this turn for its retry. */
+    /** Why Messenger could not send a failed message of this turn for a retry or to the failure transport. */
     public ?\Throwable $retryError = null;
 
     /** @var list<object> the messages that could not be sent, which their transport must keep */
@@ -54,7 +56,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     public function dispatch(object $event, mixed ...$arguments): object
     {
         if ($event instanceof WorkerStartedEvent) {
-            // Messenger's worker dispatches this in every turn.
+            // Each turn starts Messenger's worker again, but the listeners expect this event only once.
             if (!$this->started) {
                 $this->events->dispatch($event);
             }
@@ -68,51 +70,60 @@ final class IsolatingDispatcher implements EventDispatcherInterface
             try {
                 $listener($event, $event::class, $this->events);
             } catch (\Throwable $e) {
-                if ($event instanceof WorkerRunningEvent) {
-                    $this->loopError ??= $e;
-                    continue;
-                }
-                $this->logger->error('A listener of {event} failed: {error}', [
-                    'event' => $event::class,
-                    'error' => $e->getMessage(),
-                    'exception' => $e,
-                ]);
-                $this->recover($event, is_array($listener) ? $listener[0] : $listener, $e);
+                $this->handleListenerError($event, is_array($listener) ? $listener[0] : $listener, $e);
             }
         }
 
         return $event;
     }
 
-    /** Keeps the failure of a listener from losing the message, or from letting it run unprepared. */
-    private function recover(object $event, mixed $listener, \Throwable $e): void
+    private function handleListenerError(object $event, mixed $listener, \Throwable $e): void
     {
+        if ($event instanceof WorkerRunningEvent) {
+            $this->loopError ??= $e;
+
+            return;
+        }
+        $this->logger->error('A listener of {event} failed: {error}', [
+            'event' => $event::class,
+            'error' => $e->getMessage(),
+            'exception' => $e,
+        ]);
         if ($event instanceof WorkerMessageReceivedEvent) {
-            $this->bus->failure ??= $e; // The handlers may depend on what the listener prepares, such as the tenant.
-        }
-        if (!($event instanceof WorkerMessageFailedEvent)) {
-            return;
-        }
-
-        // Two of Messenger's listeners send a copy of the message: for a retry, and to the failure transport. Only a
-        // message from a jobqueue transport has a JobStamp, which is `settled` if its retry is stored already.
-        $stamp = $event->getEnvelope()->last(JobStamp::class);
-        $retrySendFailed = $listener instanceof SendFailedMessageForRetryListener && !$stamp?->settled;
-        $failureSendFailed = $listener instanceof SendFailedMessageToFailureTransportListener;
-        if (!$retrySendFailed && !$failureSendFailed) {
-            return;
-        }
-
-        // There is no copy, so the original must stay. If it has failed for good, a jobqueue transport keeps it as a
-        // failed job. In every other case it is delivered again.
-        if (!$stamp || ($retrySendFailed && $event->willRetry())) {
-            $this->keepForRedelivery($event, $e);
-        } else {
-            $stamp->failure = $event->getThrowable();
+            // The handlers may depend on what the listener prepares, such as the tenant. Make the bus throw $e instead
+            // of calling them.
+            $this->bus->failure ??= $e;
+        } elseif ($event instanceof WorkerMessageFailedEvent) {
+            $this->preventMessageLoss($event, $listener, $e);
         }
     }
 
-    /** Keeps Inbox from acknowledging the message, and makes SteppedWorker throw $e at the end of the turn. */
+    /**
+     * When a message fails, one of Messenger's listeners sends a copy, for a retry or to the failure transport. The
+     * worker then deletes the original. If that listener has thrown, there is no copy and the original must stay.
+     */
+    private function preventMessageLoss(WorkerMessageFailedEvent $event, mixed $listener, \Throwable $e): void
+    {
+        $stamp = $event->getEnvelope()->last(JobStamp::class); // Null unless the message is from a jobqueue transport.
+        if ($listener instanceof SendFailedMessageForRetryListener) {
+            if ($stamp?->settled) {
+                return; // The retry was stored before the listener threw.
+            }
+            $hasFailedForGood = !$event->willRetry();
+        } elseif ($listener instanceof SendFailedMessageToFailureTransportListener) {
+            $hasFailedForGood = true;
+        } else {
+            return;
+        }
+
+        if ($stamp && $hasFailedForGood) {
+            $stamp->failure = $event->getThrowable(); // Makes the transport keep the message as a failed job.
+        } else {
+            $this->keepForRedelivery($event, $e);
+        }
+    }
+
+    /** Leaves the message unacknowledged, and makes SteppedWorker throw $e at the end of the turn. */
     private function keepForRedelivery(WorkerMessageFailedEvent $event, \Throwable $e): void
     {
         $this->retryError = $e;

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: MIT
 """Extends Queue.forget(), which erases a person's jobs, to the data that only Celery can read.
 
-That is the results in Celery's result backend, and the calls inside the messages of other tasks
-(see _canvas.py). A result can be deleted only by its task's id. The id comes from the job or, once
-that has completed, from its summary, the short record that the store keeps as history. If results
-may remain, Eraser.erase() returns a message that tells the user why.
+forget() finds a person's jobs, for example by an argument such as user_id=42. Celery keeps such
+data in two more places:
+
+- Inside the messages of other tasks. The first task of a chain carries the later calls.
+- In the result backend, where a result can be deleted only by its task's id.
+
+A completed job is normally deleted, and leaves a summary: a short record with its id and arguments.
+Once the summary is gone too, nothing says whose the result is. If results may remain,
+Eraser.erase() returns a message that tells the user why.
 """
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ from ._transport import FRAMEWORK, MAPS
 
 # The store keeps summaries for at least this long, unless a queue exceeds its history_size.
 _SUMMARY_SECONDS = 7 * 24 * 3600
-_NOTICE = (
+_NEEDS_APP_MESSAGE = (
     "Celery keeps results and errors in its result backend, which this program cannot reach; "
     'repeat this with "python -m jobqueue forget --app=MODULE:ATTR"'
 )
@@ -32,26 +37,29 @@ def _has_backend(app: Any) -> bool:
 def note_result_backend(app: Any) -> None:
     """Notes in jobqueue's database that the application has a result backend.
 
-    A program that calls forget() without the Celery application then fails with _NOTICE, instead of
-    leaving the results behind silently.
+    A program that calls forget() without the Celery application then fails with _NEEDS_APP_MESSAGE,
+    instead of leaving the results behind silently.
     """
     if _has_backend(app):
-        app.queue._administer("note_external_records", FRAMEWORK, _NOTICE)
+        app.queue._administer("note_external_records", FRAMEWORK, _NEEDS_APP_MESSAGE)
 
 
 def _unfinished_chords_message(app: Any, ids: set[str]) -> str | None:
     """Returns a message if results of these tasks stay in an unfinished chord, or else None.
 
     The Redis backend keeps a second copy of such results, which Celery has no method to delete.
+    `ids` has the ids of the erased tasks, and "chord:GROUP_ID" for each chord that they belong to.
     """
     if not str(app.conf.result_backend).startswith(("redis", "sentinel")):
         return None
-    # `ids` also has the tasks' chords. _inheritance.py keeps a result under a chord's id until the
-    # chord has finished.
-    chords = [id for id in ids if id.startswith(CHORD_PREFIX) and app.AsyncResult(id).info]
-    if not chords or not any(app.AsyncResult(id).ready() for id in ids):
+    # _inheritance.py keeps a record in the backend under a chord's id until the chord has finished.
+    unfinished = [id for id in ids if id.startswith(CHORD_PREFIX) and app.AsyncResult(id).info]
+    if not unfinished:
         return None
-    groups = ", ".join(id.removeprefix(CHORD_PREFIX) for id in chords)
+    has_results = any(app.AsyncResult(id).ready() for id in ids)
+    if not has_results:
+        return None
+    groups = ", ".join(id.removeprefix(CHORD_PREFIX) for id in unfinished)
     return (
         "Celery's Redis backend keeps the results of unfinished chords until result_expires; "
         f"delete the keys whose names contain {groups}"
@@ -68,19 +76,29 @@ def _unattributable_results_message(app: Any) -> str | None:
     if _seconds(app.conf.get("jobqueue_worker", {}).get("keep_done")) >= expiry:
         return None
 
-    if expiry > _SUMMARY_SECONDS:
-        which = "that completed over a week ago"
-    elif any(app.queue.jobs(state="done", name=name, newer_than=expiry, limit=1) for name in MAPS):
-        which = "in completed chunks and maps"  # their summaries lack the arguments of the calls
-    elif queue := app.queue._administer("find_short_history", expiry):
-        which = f'that exceeded the history_size of queue "{queue}"'
-    else:
+    which = _describe_tasks_without_summary(app, expiry)
+    if which is None:
         return None
     return (
         f"the results of tasks {which} cannot be attributed to a person, and stay in Celery's "
         "result backend until result_expires; to erase them in future, set "
         'jobqueue_worker["keep_done"] to result_expires, or set task_ignore_result'
     )
+
+
+def _describe_tasks_without_summary(app: Any, seconds: float) -> str | None:
+    """Says which tasks of the last `seconds` may have no usable summary, or returns None."""
+    if seconds > _SUMMARY_SECONDS:
+        return "that completed over a week ago"
+    # MAPS names the tasks behind chunks(), map() and starmap(). Each makes many calls in one job,
+    # and its summary lacks the arguments of these calls.
+    if any(app.queue.jobs(state="done", name=name, newer_than=seconds, limit=1) for name in MAPS):
+        return "in completed chunks and maps"
+    # Look for a queue that has dropped summaries of this period to stay within its size limit.
+    queue = app.queue._administer("find_short_history", seconds)
+    if queue:
+        return f'that exceeded the history_size of queue "{queue}"'
+    return None
 
 
 def _seconds(duration: timedelta | float | None) -> float:
@@ -101,11 +119,13 @@ class Eraser:
         """Deletes the results of the erased jobs. Returns a message if some may remain, or None."""
         if not _has_backend(self._app):
             return None
-        # A job has the id of its task, possibly with this suffix (see _revocation.job_ids).
+        # The job of the task ID has the id "ID" or, for a retry, possibly "ID:retry".
         ids = {id.removesuffix(":retry") for id in job_ids}
-        problems = _unattributable_results_message(self._app), _unfinished_chords_message(
-            self._app, ids
-        )
+        # The check of the chords reads the results, so it must precede their deletion.
+        problems = [
+            _unattributable_results_message(self._app),
+            _unfinished_chords_message(self._app, ids),
+        ]
         for id in ids:
             forget_result(self._app, id)
         return "; ".join(filter(None, problems)) or None

@@ -4,9 +4,7 @@
 --
 -- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
 -- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired). A successor is a job that waits for another job, its predecessor, to
--- release a unique key. Attachments are named values that are stored with a job, such as the saved
--- results of its handler's steps.
+-- its worker's lease expired).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -21,9 +19,12 @@ BEGIN
     PERFORM @.notify({NOTIFY_CONTROL});
 END $$;
 
--- Applies a CONTROL_* action (read, pause, resume or restart). An empty name means all queues. A
--- pause lasts for `ttl` milliseconds, or until it is resumed if that is 0, which is stored as an
--- `until` of 0. Returns one row per pause, or one row with a NULL paused_queue if there is none.
+-- Applies a CONTROL_* action (read, pause, resume or restart). An empty name means all queues.
+--
+-- A pause lasts for `ttl` milliseconds. With a `ttl` of 0 it lasts until it is resumed, and its
+-- column `until` is 0. The attribution says who paused the queue and why.
+--
+-- Returns one row per pause, or one row with a NULL paused_queue if nothing is paused.
 CREATE OR REPLACE FUNCTION @.set_control(
     action bigint, queue_name text, ttl bigint, new_attribution bytea
 ) RETURNS TABLE (
@@ -34,6 +35,7 @@ BEGIN
     now_ms := @.now_ms();
     IF action <> {CONTROL_READ} THEN
         PERFORM @.notify_control(action = {CONTROL_RESTART});
+        -- Delete the expired pauses.
         DELETE FROM @.pause p WHERE p.until BETWEEN 1 AND now_ms;
     END IF;
     IF action = {CONTROL_PAUSE} THEN
@@ -48,7 +50,8 @@ BEGIN
     FROM (SELECT) one_row LEFT JOIN @.pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
 END $$;
 
--- Marks jobs of one queue as dead, after their entries have been removed.
+-- Marks jobs of one queue as dead, after their entries have been removed. They are retained for
+-- keep_ms (0: forever). history_entry, if not NULL, is added to each job's list of attempts.
 CREATE OR REPLACE FUNCTION @.mark_cancelled(
     queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -56,10 +59,12 @@ DECLARE
     now_ms bigint := @.now_ms();
     ids text[];
 BEGIN
-    -- If a limit or a flow needs to know of these jobs' end, wake a worker to process the event.
+    -- A job may hold a slot of a concurrency limit, or belong to a batch or chain. The end of such
+    -- a job is written to the journal, the queue's event log. Wake a worker to process the event.
     IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
         PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
+    -- `admission = 0` says that the job holds no slot, and has_detail that it has a history row.
     WITH updated AS (
         UPDATE @.job j SET
             state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
@@ -95,16 +100,27 @@ BEGIN
         (SELECT j.id FROM @.job j WHERE j.seq = seqs[1]));
 END $$;
 
--- Cancels jobs. A waiting job becomes dead and is retained for its keeps_ms, or is deleted if
--- `deletes` is set. A reserved job can only be stopped by its worker, so `request` (a CANCEL_*
--- value, or 0 for none) is stored for the worker to find. `withdraws` removes an earlier request
--- instead. The hook_ arrays describe the jobs that run the `failed` callbacks.
+-- Cancels the jobs with the given ids.
+--
+-- A waiting job ends at once. It becomes dead, using these parameters:
+--   dead_reason, history_entry  see mark_cancelled()
+--   keeps_ms                    for each id, how long the dead job is retained
+--   hook_numbers, hook_strings  encode the internal jobs that run the `failed` callbacks
+--   deletes                     delete the job instead of making it dead
+--
+-- A reserved job can only be stopped by its worker, which finds a request in the column job.cancel:
+--   request    0 for none, 1 to ask the handler to stop, or 2 to interrupt it; the highest stays
+--   withdraws  remove an earlier request instead
+--
+-- These filters exclude jobs:
+--   skip_locked            jobs that another transaction has locked
+--   only_reserved          waiting jobs
+--   skip_with_attachments  jobs that have saved values, such as the results of finished steps
 --
 -- Returns one code per id:
 -- - 0: the job was waiting, and has ended.
 -- - EEXISTS: the job is reserved. This is not a failure.
--- - ENOTFOUND: there is no such live job, or skip_locked, only_reserved or skip_with_attachments
---   excludes it.
+-- - ENOTFOUND: there is no such live job, or a filter excludes it.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
     hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
@@ -119,13 +135,17 @@ DECLARE
         ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
             AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE)
         END FROM unnest(ids) u(id));
+    -- Two arrays of seqs: `removed` has the waiting jobs, whose entries are deleted below, and
+    -- `reserved` has the others.
     jobs record;
     part record;
     -- The positions in `ids` of the jobs that became dead.
     positions int[];
+    -- The jobs that wait for the unique key of a job that became dead (see unique.sql).
     successors bigint[];
 BEGIN
     IF only_reserved THEN
+        -- Replace the waiting jobs by NULL, as if they had not been found.
         seqs := ARRAY(
             SELECT (SELECT r.seq FROM @.reserved r WHERE r.seq = u.seq) FROM unnest(seqs) u(seq));
         SELECT '{}'::bigint[] AS removed, array_remove(seqs, NULL) AS reserved INTO jobs;
@@ -133,7 +153,8 @@ BEGIN
         jobs := @.remove_waiting_entries(array_remove(seqs, NULL));
     END IF;
 
-    -- End the waiting jobs, one queue and retention period at a time.
+    -- End the waiting jobs, one queue and retention period at a time. OFFSET 0 makes the planner
+    -- look up each job by its primary key.
     FOR part IN
         SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
             array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
@@ -151,7 +172,7 @@ BEGIN
             successors := successors || part.successors;
         END IF;
     END LOOP;
-    -- This follows the loop, because a successor may be one of the cancelled jobs.
+    -- Pass the unique keys on only now, because the loop may have cancelled a successor too.
     IF successors IS NOT NULL THEN
         PERFORM @.promote_successors(jobs.removed, successors, @.now_ms());
     END IF;
@@ -165,8 +186,9 @@ BEGIN
         PERFORM @.notify_control(is_restart => false);
     END IF;
 
-    -- The client may be repeating a cancel that was committed but has not reached the synchronous
-    -- standbys. Do not report a job as gone until it has reached them.
+    -- A job may be missing because this client has just cancelled it, lost the connection and
+    -- repeated the call. A failover could still undo the first cancel, so wait until the
+    -- synchronous standbys have it before reporting the job as gone.
     IF array_position(seqs, NULL) IS NOT NULL THEN
         PERFORM @.await_standbys();
     END IF;
@@ -176,7 +198,7 @@ BEGIN
 END $$;
 
 -- Deletes up to max_jobs waiting jobs, skipping locked ones, and returns their number.
--- keeps_attached spares the jobs that have attachments.
+-- keeps_attached spares the jobs that have saved values, such as the results of finished steps.
 CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint, keeps_attached boolean)
 RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -184,6 +206,8 @@ DECLARE
     seqs bigint[];
     cleared bigint[] := '{}';
 BEGIN
+    -- Delete the entries from each of the four tables, in the order of that table's index. In the
+    -- query, $1 is the queue, $2 the number of jobs still to delete, and $3 is keeps_attached.
     FOR source IN SELECT * FROM (VALUES
         ('@.ready', 'rank, available_at'), ('@.rescued', 'rank, available_at'),
         ('@.delayed', 'due'), ('@.blocked', 'group_name, place, available_at')
@@ -205,6 +229,7 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared), keeps_attached;
         cleared := cleared || seqs;
     END LOOP;
+    -- Delete the jobs themselves.
     PERFORM @.discard_jobs(queue_name, cleared, {JOB_EVENT_CLEARED});
     RETURN cardinality(cleared);
 END $$;

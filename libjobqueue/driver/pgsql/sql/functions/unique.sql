@@ -2,13 +2,14 @@
 --
 -- Handles a push with on_duplicate=replace whose unique key belongs to another job, the owner.
 --
--- A waiting owner is overwritten. An owner that has begun its work cannot be: one that is reserved,
--- or that has attachments (values stored with it, such as the results of its handler's steps). The
--- new job then becomes its successor, which stays delayed until the owner, its predecessor,
--- releases the key. Further pushes overwrite the successor.
+-- For example, an application pushes "reindex product 7" after every edit of that product:
+-- - While the first job waits, each push overwrites it.
+-- - Once the job has begun its work, it must not change. The next push adds a second job, the
+--   successor, which stays delayed until the owner (its predecessor) releases the key.
+-- - Further pushes overwrite the successor.
 --
--- Adding a successor updates the owner's row. A worker that is acknowledging the owner therefore
--- waits and then sees the successor, or fails with a serialization error.
+-- A job has begun its work if it is reserved, or if it has attachments: values that it has saved,
+-- such as the results of its handler's steps.
 --
 -- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
 -- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
@@ -20,6 +21,9 @@
 -- Overwrites a waiting job whose entry the caller has removed, adds a new entry, and returns the
 -- job's id. The job keeps its id, enqueue time and history. Unless max_wait is 0, it is not
 -- postponed beyond that long after its first push.
+--
+-- The job_ parameters come from the new push. job_rank encodes its priority, job_group names the
+-- jobs with which it shares limits, and is_tracked says whether its result is kept.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, job_name text, job_version int, job_rank smallint, due_at bigint,
     job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint,
@@ -28,7 +32,8 @@ CREATE OR REPLACE FUNCTION @.overwrite(
 DECLARE
     job record;
 BEGIN
-    -- If the job counted against a limit (job.admission), report that it no longer does.
+    -- A ready job may hold a slot of a concurrency limit, as its column `admission` records. Report
+    -- that the slot is free, before the UPDATE clears the column.
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
     UPDATE @.job j SET
         group_name = job_group, admission = 0,
@@ -36,6 +41,7 @@ BEGIN
         header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
+        -- The job starts afresh, so reset what earlier attempts have left.
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
@@ -72,6 +78,7 @@ DECLARE
     owner_has_attachments boolean := false;
     was_waiting boolean := false;
 BEGIN
+    -- Find the owner, without locking it. A successor has the same key, but has a predecessor.
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM @.job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL;
     IF NOT FOUND THEN
@@ -79,21 +86,22 @@ BEGIN
     END IF;
 
     -- Lock the target: the successor if there is one, or else the owner.
-    -- Only the job that changes is locked. A worker does not wait for the owner's lock, so
-    -- continuous pushes that took it would keep the owner from ever being acknowledged.
+    -- An owner with a successor stays unlocked. A worker postpones the acknowledgement of a locked
+    -- job, so a steady stream of pushes could otherwise keep the owner from ever finishing.
     SELECT j.seq INTO target FROM @.job j
     WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = {LIVE}
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
+        -- This finds no row if the owner has meanwhile ended, moved or gained a successor.
         SELECT j.seq, j.available_at, j.has_attachments
         INTO target, owner_due_at, owner_has_attachments FROM @.job j
         WHERE j.seq = key_owner.seq AND j.state = {LIVE} AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
-            AND j.queue IS NOT DISTINCT FROM job_queue -- unlike `=`, this selects no index
+            AND j.queue IS NOT DISTINCT FROM job_queue -- `=` could make the planner scan by queue
         FOR NO KEY UPDATE;
-        -- Workers skip a locked entry, so continuous pushes could keep a due job from ever being
-        -- reserved. A changed due time shows that another push has just overwritten the job. If the
-        -- job is due, give the workers 5 ms before locking its entry again.
+        -- If the due time has changed since the first SELECT, another push has just overwritten the
+        -- job. Each such push locks the job's entry, and workers skip locked entries, so a steady
+        -- stream of pushes could starve the job. If it is due, give the workers 5 ms to reserve it.
         PERFORM pg_sleep(0.005)
         WHERE owner_due_at <> key_owner.available_at AND owner_due_at <= now_ms;
     END IF;
@@ -133,7 +141,9 @@ BEGIN
             result := {EEXISTS};
             RETURN;
         END IF;
-        -- has_detail makes the deletion of the owner look for its successor.
+        -- The flag has_detail makes the code that deletes the owner look for a successor. A worker
+        -- that acknowledges the owner concurrently cannot miss it: the worker conflicts with this
+        -- UPDATE, and then sees the new row version or fails with a serialization error.
         UPDATE @.job j SET successor = new_seq, has_detail = true WHERE j.seq = key_owner.seq;
         PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
             job_group IS NOT NULL, successor => true);
@@ -143,8 +153,10 @@ BEGIN
 END $$;
 
 -- Passes unique keys to successors. Call it after the statement that ended the owners, so that it
--- sees successors that were committed while that statement waited. It waits for a successor's lock
--- even in a worker's exchange, because only the library's own short transactions take that lock.
+-- sees successors that were committed while that statement waited.
+--
+-- Workers normally give up quickly on a lock. This function turns lock_timeout off, because only
+-- the library's own short transactions lock a successor.
 CREATE OR REPLACE FUNCTION @.promote_successors(owners bigint[], successors bigint[], now_ms bigint)
 RETURNS void LANGUAGE plpgsql SET lock_timeout = 0 AS $$
 DECLARE
@@ -160,8 +172,9 @@ BEGIN
         WHERE d.is_successor AND d.due = job.available_at AND d.seq = job.seq;
         PERFORM @.add_entry(
             job.seq, job.queue, job.rank, job.available_at, job.size, now_ms, job.has_group);
-        -- Workers resume scanning after the last job that they took, and could miss an overdue job.
-        -- Make them scan from the start.
+        -- Workers read `ready` in order of due time, and resume after the last job that they took.
+        -- A successor that was due a minute ago lands before that point, so make them scan from the
+        -- start. A job with a group goes to `blocked` instead.
         IF job.available_at < now_ms - {LATE_MS} AND NOT job.has_group THEN
             PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
         END IF;
