@@ -19,6 +19,9 @@
 /* 9999-12-31T23:59:59Z */
 static const int64_t max_timestamp = 253402300799;
 
+/* Stored for a boolean or integer option that is set to its keyword, as in preload=auto. */
+enum { KEYWORD_VALUE = -1 };
+
 /* The option that is being parsed, its field in jobq__settings, and the memory for its strings. */
 typedef struct {
     const jobq__option *option;
@@ -31,7 +34,7 @@ static void *field_of(const jobq__option *option, jobq__settings *s)
     return (char *)s + option->offset;
 }
 
-/* ---- numbers --------------------------------------------------------------------------------- */
+/* ---- numbers and keywords -------------------------------------------------------------------- */
 
 static bool in_range(const jobq__option *option, double value)
 {
@@ -46,8 +49,6 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-/* ---- strings --------------------------------------------------------------------------------- */
-
 /* Returns the index of the text in `keywords`, or -1. */
 static int find_keyword(const char *const *keywords, const char *p, size_t n)
 {
@@ -57,14 +58,20 @@ static int find_keyword(const char *const *keywords, const char *p, size_t n)
     return -1;
 }
 
+/* A boolean or integer option may also accept one keyword, such as "auto". */
+static bool is_option_keyword(const jobq__option *option, const char *p, size_t n)
+{
+    return option->keywords && find_keyword(option->keywords, p, n) == 0;
+}
+
 static int read_bool(const target *t, const char *p, size_t n)
 {
     static const char *const keywords[] = {"false", "true", "0",  "1", "no",
                                            "yes",   "off",  "on", NULL};
     int i = find_keyword(keywords, p, n);
 
-    if (t->option->keywords && find_keyword(t->option->keywords, p, n) == 0) {
-        *(int8_t *)t->field = -1; /* the option's own keyword, such as "auto" */
+    if (is_option_keyword(t->option, p, n)) {
+        *(int8_t *)t->field = KEYWORD_VALUE; /* such an option is an int8_t instead of a bool */
         return 0;
     }
     if (i < 0)
@@ -77,8 +84,8 @@ static int read_int(const target *t, const char *p, size_t n)
 {
     int64_t value;
 
-    if (t->option->keywords && find_keyword(t->option->keywords, p, n) == 0) {
-        *(int64_t *)t->field = -1; /* the keyword, such as "auto" */
+    if (is_option_keyword(t->option, p, n)) {
+        *(int64_t *)t->field = KEYWORD_VALUE;
         return 0;
     }
     if (!jobq__str_int(p, n, &value) || !in_range(t->option, (double)value))
@@ -103,44 +110,54 @@ static int read_number(const target *t, const char *p, size_t n)
     return 0;
 }
 
-/* Returns a copy of the text, or NULL if out of memory. `old` is NULL or an earlier result, which
- * is overwritten if the text fits, because an arena cannot free single strings. For that check,
- * each copy is preceded by its capacity. */
-static char *copy_string(jobq__arena *strings, char *old, const char *p, size_t n)
-{
-    enum { PREFIX_SIZE = 16 };
-    size_t cap = 0;
-    char *base;
+/* ---- strings --------------------------------------------------------------------------------- */
 
-    if (old)
-        memcpy(&cap, old - PREFIX_SIZE, sizeof(cap));
-    if (cap <= n) {
-        cap = (n + 1 + PREFIX_SIZE) * 2;
-        base = jobq__arena_alloc(strings, PREFIX_SIZE + cap);
-        if (!base)
-            return NULL;
-        memcpy(base, &cap, sizeof(cap));
-        old = base + PREFIX_SIZE;
-    }
-    memcpy(old, p, n);
-    old[n] = '\0';
-    return old;
+/* An arena cannot free single strings, so an option that is set repeatedly reuses its buffer. Each
+ * buffer is preceded by a prefix that holds its capacity. */
+enum { PREFIX_SIZE = 16 };
+
+static char *allocate_buffer(jobq__arena *strings, size_t capacity)
+{
+    char *prefix = jobq__arena_alloc(strings, PREFIX_SIZE + capacity);
+
+    if (!prefix)
+        return NULL;
+    memcpy(prefix, &capacity, sizeof(capacity));
+    return prefix + PREFIX_SIZE;
+}
+
+static size_t capacity_of(const char *buffer)
+{
+    size_t capacity;
+
+    memcpy(&capacity, buffer - PREFIX_SIZE, sizeof(capacity));
+    return capacity;
+}
+
+/* Copies the text into *field, which is NULL or a buffer from an earlier call. */
+static int set_string(char **field, jobq__arena *strings, const char *p, size_t n)
+{
+    char *buffer = *field;
+
+    if (!buffer || capacity_of(buffer) <= n)
+        buffer = allocate_buffer(strings, (n + 1 + PREFIX_SIZE) * 2); /* with room to grow */
+    if (!buffer)
+        return jobq__error_nomem();
+    memcpy(buffer, p, n);
+    buffer[n] = '\0';
+    *field = buffer;
+    return 0;
 }
 
 static int read_string(const target *t, const char *p, size_t n)
 {
-    char *text;
     int rc = t->option->check ? t->option->check(p, n) : 0;
 
     if (rc < 0)
         return rc;
     if (t->option->type == JOBQ__TYPE_KEYWORD && find_keyword(t->option->keywords, p, n) < 0)
         return JOBQ_EINVAL;
-    text = copy_string(t->strings, *(char **)t->field, p, n);
-    if (!text)
-        return jobq__error_nomem();
-    *(char **)t->field = text;
-    return 0;
+    return set_string(t->field, t->strings, p, n);
 }
 
 static int read_enum(const target *t, const char *p, size_t n)
@@ -155,12 +172,13 @@ static int read_enum(const target *t, const char *p, size_t n)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Appends the elements of a comma-separated list to a copy of the settings. */
-static int append_all(const target *t, jobq__settings *copy, const char *p, size_t n)
+/* Parses a comma-separated list into the option's field in `scratch`. The caller copies that field
+ * to the real settings afterwards, so that an invalid element changes nothing. */
+static int append_all(const target *t, jobq__settings *scratch, const char *p, size_t n)
 {
     for (const char *end = p + n;;) {
         const char *comma = memchr(p, ',', (size_t)(end - p));
-        const int rc = jobq__option_append(t->option, copy, t->strings, p,
+        const int rc = jobq__option_append(t->option, scratch, t->strings, p,
                                            (size_t)((comma ? comma : end) - p));
 
         if (rc < 0 || !comma)
@@ -186,16 +204,19 @@ static int read_backoff(const target *t, const char *p, size_t n)
     static const char prefix[] = "exponential:";
     const bool exponential = n > strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
     const size_t skipped = exponential ? strlen(prefix) : 0;
-    jobq__settings copy = {0};
-    jobq__backoff *backoff = field_of(t->option, &copy);
+    jobq__settings scratch = {0};
+    jobq__backoff *backoff = field_of(t->option, &scratch);
 
-    if (append_all(t, &copy, p + skipped, n - skipped) < 0)
+    if (append_all(t, &scratch, p + skipped, n - skipped) < 0)
         return JOBQ_EINVAL;
-    if (exponential && (backoff->count != 2 || backoff->list_ms[0] == 0 ||
-                        backoff->list_ms[1] < backoff->list_ms[0]))
-        return JOBQ_EINVAL;
-    backoff->exponential = exponential;
-    backoff->count = exponential ? 0 : backoff->count;
+    if (exponential) {
+        const int64_t base_ms = backoff->list_ms[0], cap_ms = backoff->list_ms[1];
+
+        if (backoff->count != 2 || base_ms == 0 || cap_ms < base_ms)
+            return JOBQ_EINVAL;
+        backoff->exponential = true;
+        backoff->count = 0; /* the two values stay in list_ms, but are not a list of delays */
+    }
     *(jobq__backoff *)t->field = *backoff;
     return 0;
 }
@@ -239,15 +260,14 @@ static int add_weight(jobq__weight_list *list, const char *p, size_t n)
     return 0;
 }
 
-/* Builds the list in a copy, so that an invalid element changes nothing. */
 static int read_list(const target *t, const char *p, size_t n)
 {
-    jobq__settings copy = {0};
-    const int rc = append_all(t, &copy, p, n);
+    jobq__settings scratch = {0};
+    const int rc = append_all(t, &scratch, p, n);
 
     if (rc < 0)
         return rc;
-    memcpy(t->field, field_of(t->option, &copy),
+    memcpy(t->field, field_of(t->option, &scratch),
            t->option->type == JOBQ__TYPE_NAMES ? sizeof(jobq__names) : sizeof(jobq__weight_list));
     return 0;
 }
@@ -376,12 +396,8 @@ int jobq__option_copy(const jobq__option *option, jobq__settings *to, jobq__aren
         return copy_names(field, strings, source);
     if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD) {
         const char *text = *(char *const *)source;
-        char *copy = copy_string(strings, *(char **)field, text, strlen(text));
 
-        if (!copy)
-            return jobq__error_nomem();
-        *(char **)field = copy;
-        return 0;
+        return set_string(field, strings, text, strlen(text));
     }
     memcpy(field, source, types[option->type].size);
     return 0;

@@ -3,13 +3,17 @@
  * Stores summaries of completed jobs, so that they can be listed after the jobs have been deleted.
  * It uses two kinds of entries in the activity log, the store's table of time series:
  *
- *  - A chunk holds the summaries that one process has collected within a second.
- *  - A totals entry counts the jobs and bytes that were added to and removed from the chunks of
- *    one queue and day.
+ *  - A chunk (JOBQ__ACTIVITY_RECENT) holds the summaries that one process has collected within a
+ *    second.
+ *  - A totals entry (JOBQ__ACTIVITY_TOTALS) counts the jobs and bytes that were added to and
+ *    removed from the chunks of one queue and day.
+ *
+ * A worker buffers each summary with jobq__history_add. Periodically it turns the buffer into
+ * entries with jobq__history_collect, writes them, and calls jobq__history_trim.
  *
  * When the totals exceed the option `history_size`, a worker evicts the oldest chunks. Adding up
  * the chunks instead would be slow, because a quiet queue has one per job. If a process dies
- * between changing a chunk and its totals, they are inexact until that day expires.
+ * between changing a chunk and its totals, the totals are inexact until that day expires.
  *
  * An entry is identified by its kind, queue, time and `label`. Writing an existing entry adds to
  * its `sums`, keeps the greater `peak` and replaces its `data`. A read or eviction takes entries
@@ -51,8 +55,8 @@ enum { JOBS, BYTES, REMOVED_JOBS, REMOVED_BYTES };
 typedef struct jobq__chunk {
     struct jobq__chunk *next;
     jobq__buf data;
-    int64_t count;              /* of jobs */
-    int64_t first_at_ms, at_ms; /* when the first and the last one finished */
+    int64_t count;                   /* of jobs */
+    int64_t first_at_ms, last_at_ms; /* when the first and the last one finished */
     unsigned char label[LABEL_BYTES];
 } buffered_chunk;
 
@@ -111,7 +115,7 @@ static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
     if (!jobq__buf_reserve(out, size))
         return false;
     end = out->p + out->n;
-#pragma GCC unroll 16 /* this runs for every job, and then needs no array of pointers */
+#pragma GCC unroll 16 /* lets the compiler eliminate `numbers`; this runs for every job */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         end = write_varint(end, *numbers[i]);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
@@ -153,15 +157,8 @@ int64_t jobq__history_start_ms(int64_t now_ms)
     return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Returns an empty totals entry for the day of `at_ms`. Its data is `max_text`, the writer's
- * `history_size` in decimal.
- *
- * Callers set `peak` to tell readers where the day's history begins. The store can only keep a
- * maximum, so the value has two forms:
- *
- *  - Up to DAY_MS: the time from a job to the end of the day. The earliest job has the greatest.
- *  - Above DAY_MS: the timestamp of an evicted job. The latest eviction has the greatest, and
- *    overrides the first form. */
+/* Returns an empty totals entry for the day of `at_ms`. Its data is `max_text`, the worker's
+ * `history_size` in decimal, so that readers can show the limit without knowing the options. */
 static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_text)
 {
     return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,
@@ -170,6 +167,34 @@ static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *m
                            .at_ms = at_ms / DAY_MS * DAY_MS,
                            .weight = 1,
                            .data = jobq__slice_text(max_text)};
+}
+
+/* The `peak` of a totals entry says where the day's history begins: at its earliest job or, once
+ * chunks have been evicted, at the latest evicted job. The store keeps the greatest peak that any
+ * worker writes, so the next four functions use an encoding in which the right value wins:
+ *
+ *  - A stored job gives the time left in its day. A job at 01:00 (23 h) beats one at 09:00 (15 h).
+ *  - An evicted job gives its Unix time, which is far above DAY_MS and beats every stored job. */
+static void mark_stored_from(jobq_activity *totals, int64_t at_ms)
+{
+    const int64_t offset_ms = at_ms - totals->at_ms;
+
+    totals->peak = offset_ms > 0 && offset_ms < DAY_MS ? DAY_MS - offset_ms : DAY_MS;
+}
+
+static void mark_evicted_until(jobq_activity *totals, int64_t at_ms)
+{
+    totals->peak = at_ms;
+}
+
+static bool has_evictions(const jobq_activity *totals)
+{
+    return totals->peak > DAY_MS;
+}
+
+static int64_t history_begins_at_ms(const jobq_activity *totals)
+{
+    return has_evictions(totals) ? totals->peak : totals->at_ms + DAY_MS - totals->peak;
 }
 
 /* Copies the entries to an array in the range's batch. Returns NULL if out of memory. */
@@ -194,29 +219,36 @@ static void add_difference(int64_t *sum, int64_t added, int64_t removed)
         *sum += (added - removed) % (INT64_MAX / 4);
 }
 
+/* Records the time and queue of the day's last eviction, if it is the latest one so far. */
+static void note_latest_eviction(jobq_history *sum, const jobq_activity *day)
+{
+    if (has_evictions(day) && history_begins_at_ms(day) > sum->evicted_until_ms) {
+        sum->evicted_until_ms = history_begins_at_ms(day);
+        jobq__str_one_line(sum->evicted_queue, sizeof(sum->evicted_queue), day->queue.p,
+                           day->queue.n);
+    }
+}
+
 /* Adds the totals of one queue, which are sorted by time. */
 static void add_queue_totals(jobq_history *sum, const jobq_activity *days, size_t count)
 {
     int64_t jobs = 0, oldest_at_ms = 0, max_mb = 0;
 
     for (const jobq_activity *day = days; day < days + count; day++) {
-        const bool has_evictions = day->peak > DAY_MS; /* see totals_entry */
-
         add_difference(&jobs, day->sums[JOBS], day->sums[REMOVED_JOBS]);
         add_difference(&sum->bytes, day->sums[BYTES], day->sums[REMOVED_BYTES]);
         /* A labelled entry only counts deleted summaries (see replace_chunk). */
-        if (day->label.n > 0 || !jobq__str_int(day->data.p, day->data.n, &max_mb))
+        if (day->label.n > 0)
             continue;
-        if (has_evictions)
-            oldest_at_ms = day->peak;
-        else if (oldest_at_ms == 0)
-            oldest_at_ms = day->at_ms + DAY_MS - day->peak;
-        if (has_evictions && day->peak > sum->evicted_until_ms) {
-            sum->evicted_until_ms = day->peak;
-            jobq__str_one_line(sum->evicted_queue, sizeof(sum->evicted_queue), day->queue.p,
-                               day->queue.n);
-        }
+        /* The latest day's `history_size` is the one that remains in max_mb. */
+        if (!jobq__str_int(day->data.p, day->data.n, &max_mb))
+            continue;
+        /* An eviction on this day means that the jobs of all earlier days are gone. */
+        if (oldest_at_ms == 0 || has_evictions(day))
+            oldest_at_ms = history_begins_at_ms(day);
+        note_latest_eviction(sum, day);
     }
+
     sum->queues++;
     sum->max_bytes += (max_mb & UINT16_MAX) * MEGABYTE; /* the mask bounds a corrupt value */
     if (jobs <= 0)
@@ -239,8 +271,11 @@ int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, 
     int rc = jobq__store_read_activity(store, &range);
 
     *out = (jobq_history){0};
-    if (rc == 0 && !(days = copy_entries(&range, &count)))
-        rc = jobq__error_nomem();
+    if (rc == 0) {
+        days = copy_entries(&range, &count);
+        if (!days)
+            rc = jobq__error_nomem();
+    }
     jobq__activity_sort(days, count);
     /* After sorting, days[first] to days[end - 1] are the entries of one queue. */
     for (size_t first = 0, end = 1; end <= count; end++)
@@ -265,7 +300,7 @@ static void drop_oldest(jobq__history_buffer *buffer)
 
     buffer->oldest = chunk->next;
     buffer->bytes -= chunk_size(chunk);
-    buffer->dropped_at_ms = chunk->at_ms;
+    buffer->dropped_at_ms = chunk->last_at_ms;
     jobq__buf_free(&chunk->data);
     jobq__free(chunk);
 }
@@ -308,7 +343,7 @@ void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *
     }
     if (write_summary(&chunk->data, summary))
         chunk->count++;
-    chunk->at_ms = at_ms;
+    chunk->last_at_ms = at_ms;
 }
 
 /* Appends two entries to `out`: the chunk, and its contribution to the day's totals. */
@@ -317,16 +352,21 @@ static void collect_chunk(const buffered_chunk *chunk, jobq_activity totals, job
     const jobq_activity entry = {.kind = JOBQ__ACTIVITY_RECENT,
                                  .queue = totals.queue,
                                  .label = {chunk->label, LABEL_BYTES},
-                                 .at_ms = chunk->at_ms,
+                                 .at_ms = chunk->last_at_ms,
                                  .weight = chunk_size(chunk) / ROW_BYTES,
                                  .sums = {[JOBS] = chunk->count, [BYTES] = chunk_size(chunk)},
                                  .data = {chunk->data.p, chunk->data.n}};
-    const int64_t offset_ms = chunk->first_at_ms - totals.at_ms;
 
     memcpy(totals.sums, entry.sums, sizeof(entry.sums));
-    totals.peak = offset_ms > 0 && offset_ms < DAY_MS ? DAY_MS - offset_ms : DAY_MS;
+    mark_stored_from(&totals, chunk->first_at_ms);
     jobq__buf_add(out, &entry, sizeof(entry));
     jobq__buf_add(out, &totals, sizeof(totals));
+}
+
+static void set_chunk_key(buffered_chunk *chunk, uint64_t key)
+{
+    for (int i = 0; i < LABEL_BYTES; i++)
+        chunk->label[i] = (unsigned char)(key >> 8 * (LABEL_BYTES - 1 - i));
 }
 
 void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out)
@@ -340,17 +380,16 @@ void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq_
     key = jobq__rng_u64();
     jobq__format(buffer->max_text, sizeof(buffer->max_text), "%d", (int)buffer->max_mb);
     for (buffered_chunk *chunk = buffer->oldest; chunk; chunk = chunk->next, key++) {
-        for (int i = 0; i < LABEL_BYTES; i++)
-            chunk->label[i] = (unsigned char)(key >> 8 * (LABEL_BYTES - 1 - i));
+        set_chunk_key(chunk, key);
         if (chunk->count > 0)
-            collect_chunk(chunk, totals_entry(queue, chunk->at_ms, buffer->max_text), out);
+            collect_chunk(chunk, totals_entry(queue, chunk->last_at_ms, buffer->max_text), out);
         buffer->until_trim -= chunk_size(chunk);
     }
     /* Jobs that did not fit into the buffer are reported as evicted. */
     if (buffer->dropped_at_ms) {
         jobq_activity totals = totals_entry(queue, buffer->dropped_at_ms, buffer->max_text);
 
-        totals.peak = buffer->dropped_at_ms;
+        mark_evicted_until(&totals, buffer->dropped_at_ms);
         jobq__buf_add(out, &totals, sizeof(totals));
         buffer->until_trim -= ROW_BYTES;
     }
@@ -364,10 +403,10 @@ void jobq__history_clear(jobq__history_buffer *buffer)
     buffer->bytes = buffer->dropped_at_ms = 0;
 }
 
-/* Deletes about `bytes` of the oldest chunks, and subtracts them from the totals. Returns 1 if it
- * deleted any, 0 if there are none, or an error code. */
-static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
-                 int64_t bytes)
+/* Deletes about `bytes` of the oldest chunks, and subtracts them from the totals. *evicted_out says
+ * whether there were any. */
+static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char *max_text,
+                 bool *evicted_out)
 {
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -376,45 +415,51 @@ static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_sl
                                  .out = &batch};
     jobq__buf entries = {0};
     int rc = jobq__store_pop_activity(store, &range);
-    const bool has_any = range.entries != NULL;
 
+    *evicted_out = range.entries != NULL;
     for (const jobq_activity *chunk = range.entries; chunk && rc == 0; chunk = chunk->next) {
-        jobq_activity totals = totals_entry(queue, chunk->at_ms, buffer->max_text);
+        jobq_activity totals = totals_entry(queue, chunk->at_ms, max_text);
         const int64_t jobs = chunk->sums[JOBS] - chunk->sums[REMOVED_JOBS];
 
         /* The masks bound corrupt values. */
         totals.sums[REMOVED_JOBS] = jobs > 0 ? jobs & INT32_MAX : 0;
         totals.sums[REMOVED_BYTES] = chunk->sums[BYTES] & INT32_MAX;
-        totals.peak = chunk->at_ms;
+        mark_evicted_until(&totals, chunk->at_ms);
         jobq__buf_add(&entries, &totals, sizeof(totals));
     }
     if (rc >= 0)
         rc = jobq__activity_write(store, &entries);
     jobq__batch_free(&batch);
-    return rc < 0 ? rc : has_any;
+    return rc < 0 ? rc : 0;
 }
 
+/* Evicts chunks until the stored history fits. To avoid measuring it after every write, until_trim
+ * counts down the written bytes, and nothing happens before that count is negative. */
 int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
                        int64_t now_ms)
 {
-    const int64_t step = buffer->max_mb * MEGABYTE / TRIM_STEPS + CHUNK_BYTES;
-    int rc = 0;
+    const int64_t max_bytes = buffer->max_mb * MEGABYTE;
+    const int64_t step_bytes = max_bytes / TRIM_STEPS + CHUNK_BYTES;
 
-    /* Evict until the history fits. The number of passes is limited, because the excess can be huge
-     * after `history_size` was lowered. until_trim then stays negative, so the next call
-     * continues. */
-    for (int i = 0; i < TRIM_STEPS && buffer->until_trim < 0; i++) {
+    if (buffer->until_trim >= 0)
+        return 0;
+    for (int i = 0; i < TRIM_STEPS; i++) {
         jobq_history size;
-        int64_t excess;
+        int rc = jobq__history_measure(store, queue, now_ms, &size);
+        const int64_t excess = size.bytes - max_bytes;
+        bool evicted = false;
 
-        rc = jobq__history_measure(store, queue, now_ms, &size);
-        excess = size.bytes - buffer->max_mb * MEGABYTE;
         if (rc == 0 && excess > 0)
-            rc = evict(buffer, store, queue, excess < step ? excess : step);
-        if (rc <= 0) /* nothing was evicted, which ends the loop */
-            buffer->until_trim = step;
+            rc = evict(store, queue, excess < step_bytes ? excess : step_bytes, buffer->max_text,
+                       &evicted);
+        if (rc < 0 || !evicted) {
+            buffer->until_trim = step_bytes;
+            return rc;
+        }
     }
-    return rc < 0 ? rc : 0;
+    /* The excess can be huge after `history_size` was lowered. until_trim is still negative, so the
+     * next call continues. */
+    return 0;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -437,9 +482,17 @@ static int compare_newest_first(const void *left, const void *right)
     return (order > 0) - (order < 0);
 }
 
-/* Reads the next chunks, up to a total of `weight`. A full page may end among chunks with the same
- * time, and the next page can only start at a time. All chunks of the page's oldest millisecond are
- * therefore left to the next page, which can leave this one empty. */
+/* Pages are delimited by time alone. If a full page has chunks of the times 9, 8, 7 and 7, the
+ * store may have a third chunk of time 7. This removes the 7s from the page, so that the next page
+ * can begin with all three. */
+static void defer_oldest_millisecond(jobq__history_reader *reader)
+{
+    reader->before_ms = reader->chunks[reader->count - 1].at_ms + 1;
+    while (reader->count > 0 && reader->chunks[reader->count - 1].at_ms < reader->before_ms)
+        reader->count--;
+}
+
+/* Reads the next chunks, up to a total of `weight`. */
 static int read_page(jobq__history_reader *reader, int64_t weight)
 {
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -448,6 +501,7 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
                                  .before_ms = reader->before_ms,
                                  .weight = weight,
                                  .out = &reader->memory};
+    int64_t weight_read = 0;
     int rc;
 
     jobq__batch_reset(&reader->memory);
@@ -459,13 +513,10 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
         return jobq__error_nomem();
     qsort(reader->chunks, reader->count, sizeof(jobq_activity), compare_newest_first);
     for (size_t i = 0; i < reader->count; i++)
-        weight -= reader->chunks[i].weight;
-    reader->is_at_end = weight > 0;
-    if (reader->is_at_end)
-        return 0;
-    reader->before_ms = reader->chunks[reader->count - 1].at_ms + 1;
-    while (reader->count > 0 && reader->chunks[reader->count - 1].at_ms < reader->before_ms)
-        reader->count--;
+        weight_read += reader->chunks[i].weight;
+    reader->is_at_end = weight_read < weight;
+    if (!reader->is_at_end)
+        defer_oldest_millisecond(reader);
     return 0;
 }
 
@@ -491,10 +542,13 @@ static int replace_chunk(jobq__store *store, const jobq_activity *chunk, const j
     jobq_activity entries[] = {*chunk, totals_entry(chunk->queue, chunk->at_ms, "")};
 
     entries[CHUNK].data = jobq__slice(kept->p ? kept->p : "", kept->n);
+    /* The store adds these sums to the stored ones, so they must contain only the change. */
+    memset(entries[CHUNK].sums, 0, sizeof(entries[CHUNK].sums));
+    entries[CHUNK].sums[REMOVED_JOBS] = deleted;
+
     /* A separate label avoids overwriting the `history_size` in the workers' totals. */
     entries[TOTALS].label = jobq__slice_text("deleted");
     entries[TOTALS].sums[REMOVED_JOBS] = deleted;
-    memcpy(entries[CHUNK].sums, entries[TOTALS].sums, sizeof(entries[CHUNK].sums));
     return jobq__store_add_activity(store, entries, JOBQ_ARRAY_LENGTH(entries));
 }
 
@@ -507,10 +561,15 @@ static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
     int rc = 0;
 
     for (jobq_slice data = chunk->data; rc >= 0 && jobq__summary_read(&data, &job);) {
+        int selected; /* 1, 0 or an error code */
+
         job.queue = chunk->queue;
-        rc = selects(context, &job);
-        deleted += rc > 0;
-        if (rc == 0 && !write_summary(&kept, &job))
+        selected = selects(context, &job);
+        if (selected < 0)
+            rc = selected;
+        else if (selected)
+            deleted++;
+        else if (!write_summary(&kept, &job))
             rc = jobq__error_nomem();
     }
     if (rc >= 0 && deleted > 0)

@@ -3,15 +3,17 @@
  * The part of "jobqueue retry" that concerns jobs with steps. A step is a named part of a handler
  * whose outcome is stored, so that a later run replays the outcome instead of repeating the work.
  *
- * A plain retry runs a failed step again, unless the handler has caught that failure and gone on to
- * other steps. The failure would then only be replayed, so this file refuses the retry. The
- * operator can instead discard the steps from a given one on (--step), or all of them (--fresh).
+ * A plain retry normally runs the failed step again. But consider this handler:
  *
- * A step may have an "undo", a function that compensates it. A "call" is a step that waits for
- * child jobs, and receives their outcomes as a "report".
+ *     step("reserve");
+ *     try { step("charge"); } catch (error) { step("release"); throw error; }
  *
- * Steps, undos and reports are stored as "attachments", key-value pairs that belong to the job. A
- * jobq__undos has both the state of the undos and, in `items`, all of the attachments.
+ * Once "release" has run, the failure of "charge" is "handled", and later runs only replay it. The
+ * job would die again, so this file refuses the retry. The operator can instead discard the stored
+ * steps from a given one on (--step=reserve), or all of them (--fresh).
+ *
+ * A step may have an "undo", a function that compensates it, as in a saga. The state of steps and
+ * undos is in the job's attachments, which are key-value pairs stored with the job.
  */
 #include "api/admin/retry_steps.h"
 
@@ -32,17 +34,11 @@ static bool read_step(jobq_kv item, jobq__stored_step *out)
     return jobq__stored_step_read(item, JOBQ__KEY_STEP, out);
 }
 
-/* A failed step keeps the number of the run in which it failed until the handler has caught the
- * failure and gone on. */
+/* failed_in_fence is the number of the run in which the step failed. It is cleared when the handler
+ * has caught the failure and gone on to other steps. */
 static bool is_failure_unhandled(const jobq__step_record *step)
 {
     return step->failed_in_fence != 0;
-}
-
-static int refuse(const jobq_record *job, const char *how, const char *cause)
-{
-    return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%.*s\" %s: %s", (int)job->id.n,
-                           (const char *)job->id.p, how, cause);
 }
 
 /* ---- refusing a retry ------------------------------------------------------------------------ */
@@ -51,15 +47,17 @@ static int refuse(const jobq_record *job, const char *how, const char *cause)
  * only in a later run, so the job must have been suspended or retried before. */
 static bool may_have_failed_step(const jobq_record *job)
 {
-    /* Both numbers count deliveries, but a manual retry does not reset the fence. */
+    /* Both numbers count how often a worker took the job, but a manual retry resets only
+     * `deliveries`. */
     const bool was_retried = job->fence > job->counters.deliveries;
 
     return job->has_attachments && job->state == JOBQ_DEAD &&
            job->reason != JOBQ__REASON_CANCELLED && (job->counters.suspensions > 0 || was_retried);
 }
 
-/* Whether the job's last error came from this failed step. A function's exception is recognised by
- * its source location. For a call or a wait for a signal, PHP and Python throw a known class. */
+/* Whether the job's last error came from this failed step. If the step ran a function, the source
+ * locations of the two exceptions are compared. Otherwise the step waited for child jobs (a "call")
+ * or for a signal, and PHP and Python report its failure with a known exception class. */
 static bool is_error_of(const jobq__job_error *error, const jobq__step_record *step)
 {
     if (step->kind == JOBQ_STEP_KIND_FUNCTION)
@@ -71,13 +69,14 @@ static bool is_error_of(const jobq__job_error *error, const jobq__step_record *s
 
 /* Returns the name of the step whose failure the handler caught, but which then ended the job with
  * `error`. Returns NULL if there is none, or if a retry would run some failed step again. */
-static const char *find_handled_failure(const jobq__undos *stored, const jobq__job_error *error)
+static const char *find_handled_failure(const jobq_kv *attachments, size_t count,
+                                        const jobq__job_error *error)
 {
     const char *name = NULL;
     jobq__stored_step step;
 
-    for (size_t i = 0; i < stored->item_count; i++) {
-        if (!read_step(stored->items[i], &step) || !jobq__step_has_failed(&step.record))
+    for (size_t i = 0; i < count; i++) {
+        if (!read_step(attachments[i], &step) || !jobq__step_has_failed(&step.record))
             continue;
         if (is_failure_unhandled(&step.record)) /* a retry runs this step again */
             return NULL;
@@ -89,6 +88,7 @@ static const char *find_handled_failure(const jobq__undos *stored, const jobq__j
 
 int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
+    const jobq_kv *attachments = undos->items; /* all of them, including the steps */
     jobq__arena arena = {0};
     jobq__job_error error;
     const char *name = NULL;
@@ -97,7 +97,7 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
     /* A job that has been undone begins again when it is retried, so it replays no failure. */
     if (may_have_failed_step(job) && undos->done == 0 &&
         jobq__job_error_read(job->error, &arena, &error))
-        name = find_handled_failure(undos, &error);
+        name = find_handled_failure(attachments, undos->item_count, &error);
     if (name)
         rc = jobq__error_set(
             JOBQ_EINVAL,
@@ -110,9 +110,16 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
     return rc;
 }
 
-/* Whether the job has received an outcome for every child job, with which it will end the call.
- * `flow` is the id of the children's batch, and `generation` counts how often it was reopened. */
-static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow, int64_t generation)
+/* ---- retrying a child job -------------------------------------------------------------------- */
+
+/* A "call" is a step that starts a batch of child jobs and waits for their outcomes. Retrying a
+ * dead child is useful only if its parent will wait for it again, which this section predicts.
+ * `flow` is the id of the batch, and `generation` counts how often the parent has reopened it. */
+
+/* Whether the parent has already been sent a final outcome for every child. Its next run then ends
+ * the call with those outcomes instead of waiting. */
+static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice flow,
+                                   int64_t generation)
 {
     jobq__step_key buffer;
     const jobq_slice key = jobq__call_key_make(&buffer, JOBQ__KEY_REPORT, flow, generation);
@@ -130,8 +137,8 @@ static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow,
     return false;
 }
 
-/* Whether undoing keeps the job from returning to this call. Either it still has undos to run, or
- * the call itself was undone and will start new child jobs. */
+/* Whether undoing keeps the parent from returning to these children. Either the parent still has
+ * undos to run, or the call itself was undone and will start new children. */
 static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
 {
     const jobq_slice undo = jobq__step_attachment_find(
@@ -140,6 +147,7 @@ static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step 
     return undos->is_requested && (undos->pending > 0 || undo.p);
 }
 
+/* Returns 1 if the parent `job` will wait for the batch again, 0 if not, or an error code. */
 int jobq__steps_will_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
                                    int64_t generation)
 {
@@ -159,13 +167,19 @@ int jobq__steps_will_continue_call(jobq__store *store, const jobq_record *job, j
         if (jobq__step_has_failed(&step.record))
             continues = is_failure_unhandled(&step.record);
         else if (step.record.state != JOBQ_STEP_DONE)
-            continues = !has_complete_report(&stored, flow, generation);
+            continues = !has_all_child_outcomes(&stored, flow, generation);
     }
     jobq__batch_free(&batch);
     return rc < 0 ? rc : continues;
 }
 
 /* ---- discarding steps ------------------------------------------------------------------------ */
+
+static int refuse(const jobq_record *job, const char *how, const char *cause)
+{
+    return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%.*s\" %s: %s", (int)job->id.n,
+                           (const char *)job->id.p, how, cause);
+}
 
 /* Finds the step that the operator has named, as "charge" or, if the name repeats, "charge #2". */
 static int find_step(const jobq_attachments *stored, const char *title, jobq__stored_step *out)
@@ -216,12 +230,11 @@ static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attach
     return rc;
 }
 
-/* Discards the steps from the one named `title` on, or all if that is NULL, unless the undos forbid
- * it. `stored` has the job and its attachments. A job that is not dead is only checked. */
-static int discard_steps(jobq__store *store, const jobq_attachments *stored, const char *title,
-                         bool dry_run)
+/* Discards the step named `title` and all later ones, or every step if `title` is NULL. In a dry
+ * run, or if the job is not dead, it only checks that this would be allowed. */
+static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_attachments *stored,
+                         const char *title, bool dry_run, jobq_batch *memory)
 {
-    const jobq_record *job = stored->out->first;
     const jobq__undos undos = jobq__undos_of(stored->items, stored->item_count);
     const char *how = title ? "from a step" : "with fresh";
     char cause[JOBQ_SKIP_REASON_SIZE];
@@ -239,8 +252,8 @@ static int discard_steps(jobq__store *store, const jobq_attachments *stored, con
             return rc;
     }
 
-    rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &stored->out->arena,
-                                 &writes);
+    /* This only computes the writes that discard the steps. */
+    rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &memory->arena, &writes);
     if (rc == JOBQ_EINVAL) {
         jobq__format(cause, sizeof(cause), "%s; use a plain retry",
                      jobq_error_message(jobq_error_last()));
@@ -248,16 +261,18 @@ static int discard_steps(jobq__store *store, const jobq_attachments *stored, con
     }
     if (rc < 0 || dry_run || job->state != JOBQ_DEAD)
         return rc;
-    return apply_writes(store, job, writes, stored->out);
+    return apply_writes(store, job, writes, memory);
 }
 
 int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run)
 {
     jobq_batch batch = {0};
     jobq_attachments stored;
-    int rc = jobq__signal_read_job(store, id, &batch, &stored); /* reads all attachments */
+    /* Despite its name, this reads any job into batch.first, and all of its attachments. */
+    int rc = jobq__signal_read_job(store, id, &batch, &stored);
 
-    rc = rc < 0 ? rc : discard_steps(store, &stored, step, dry_run);
+    if (rc >= 0)
+        rc = discard_steps(store, batch.first, &stored, step, dry_run, &batch);
     jobq__batch_free(&batch);
     return rc;
 }
@@ -274,7 +289,7 @@ int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, si
     if (n != 1 || flags & JOBQ_RETRY_FRESH)
         return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
     rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE, results);
-    if (rc <= 0)
+    if (rc <= 0) /* an error, or no job would be retried */
         return rc;
     rc = jobq__steps_discard(queue->store, *ids, step, flags & JOBQ_RETRY_DRY_RUN);
     return rc < 0 ? rc

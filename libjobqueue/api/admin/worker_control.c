@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pauses, resumes and stops one worker, or all workers of a host. The text that the user has given
- * is first resolved to a "target": a host, or a worker's whole id. The request is then stored like
- * the pause of a queue whose name is a prefix plus the target (core/pauses.h), so workers learn of
- * it as they do of any pause.
+ * Pauses, resumes and stops one worker, or all workers of a host.
  *
- * A worker's id is "host:pid:random". A target "covers" all workers of that host, or the worker
- * with that id and those of the same "instance", such as the one with which its supervisor replaces
- * it.
+ * The user gives a host, a worker's id ("host:pid:random") or an abbreviation of an id. That text
+ * is first resolved to a "target": a host or a whole id. A host covers all of its workers. An id
+ * covers one "instance": that worker, and those with which its supervisor later replaces it.
+ *
+ * Workers already watch the list of paused queues. Both kinds of request are therefore stored as
+ * the pause of a queue with a special name, ",pause,TARGET" or ",stop,TARGET" (core/pauses.h).
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -29,37 +29,57 @@ typedef struct {
     const char *target;    /* a host or a whole id; NULL until one has matched */
 } worker_selection;
 
-/* Makes the worker with this id, or its host, the target if `text` names it. Fails if `text` has
- * already matched a different target. */
-static int match_worker(worker_selection *selection, const char *id, const char *text)
+/* Examines one candidate in a search for `text`. *target is the match so far, or NULL. If `text`
+ * names this worker or its host, that becomes the match. Two different matches are an error. */
+static int match_worker(const char *id, const char *text, const char **target)
 {
-    if (!jobq__id_matches_worker(id, text) ||
-        (selection->target && jobq__target_covers(selection->target, id)))
+    if (!jobq__id_matches_worker(id, text))
         return 0;
-    if (selection->target)
-        return jobq__error_invalid("worker", "\"%s\" matches both %s and %s; give the whole id",
-                                   text, selection->target, id);
-    selection->target = jobq__id_has_host(id, text) ? text : id;
-    return 0;
+    if (!*target) {
+        *target = jobq__id_has_host(id, text) ? text : id;
+        return 0;
+    }
+    if (jobq__target_covers(*target, id)) /* for example, a second worker of the named host */
+        return 0;
+    return jobq__error_invalid("worker", "\"%s\" matches both %s and %s; give the whole id", text,
+                               *target, id);
 }
 
-/* Matches `text` against the stored pauses, after the live workers. A pause outlasts its worker, so
- * `text` may name one that has exited. If it names the replacement of a paused worker, the target
- * becomes the old id, under which the pause is stored. */
-static int match_pauses(worker_selection *selection, const char *text)
+static int search_live_workers(const jobq_workers *workers, const char *text, const char **target)
 {
-    const bool has_live_match = selection->target != NULL;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < jobq_workers_count(workers); i++)
+        rc = match_worker(jobq_workers_get(workers, i)->id, text, target);
+    return rc;
+}
+
+/* A pause outlasts its worker, so the user may name a paused worker or host that has exited. */
+static int search_pauses(const jobq_limits *pauses, const char *text, const char **target)
+{
     const jobq_limit *pause;
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(selection->pauses, i)) != NULL; i++) {
-        if (strcmp(pause->worker, text) == 0 ||
-            (has_live_match && jobq__id_is_same_instance(pause->worker, selection->target)))
-            selection->target = pause->worker;
-        else if (!has_live_match && strchr(pause->worker, ':')) /* an id, not a host */
-            rc = match_worker(selection, pause->worker, text);
+    for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
+        if (strcmp(pause->worker, text) == 0)
+            *target = pause->worker;
+        else if (strchr(pause->worker, ':')) /* an id, which `text` may abbreviate */
+            rc = match_worker(pause->worker, text, target);
     }
     return rc;
+}
+
+/* Returns the name under which a pause of `target` is stored, or else `target` itself. If worker A
+ * was paused and then replaced by B, resuming B must remove the pause that has the id of A. */
+static const char *prefer_paused_name(const jobq_limits *pauses, const char *text,
+                                      const char *target)
+{
+    const jobq_limit *pause;
+
+    for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++)
+        if (strcmp(pause->worker, text) == 0 || jobq__id_is_same_instance(pause->worker, target))
+            target = pause->worker;
+    return target;
 }
 
 static int fail_no_worker(const char *text)
@@ -84,10 +104,18 @@ static int select_target(jobq_queue *queue, const char *text, worker_selection *
     }
     rc = jobq_queue_workers(queue, &selection->workers);
     rc = rc < 0 ? rc : jobq_queue_paused_workers(queue, &selection->pauses);
-    for (size_t i = 0; rc == 0 && i < jobq_workers_count(selection->workers); i++)
-        rc = match_worker(selection, jobq_workers_get(selection->workers, i)->id, text);
-    rc = rc < 0 ? rc : match_pauses(selection, text);
-    return rc < 0 || selection->target ? rc : fail_no_worker(text);
+    rc = rc < 0 ? rc : search_live_workers(selection->workers, text, &selection->target);
+    if (rc < 0)
+        return rc;
+    if (selection->target) {
+        selection->target = prefer_paused_name(selection->pauses, text, selection->target);
+        return 0;
+    }
+
+    rc = search_pauses(selection->pauses, text, &selection->target);
+    if (rc < 0)
+        return rc;
+    return selection->target ? 0 : fail_no_worker(text);
 }
 
 static void free_selection(worker_selection *selection)
@@ -96,7 +124,7 @@ static void free_selection(worker_selection *selection)
     jobq_limits_free(selection->pauses);
 }
 
-static jobq_slice format_request(char out[JOBQ__QUEUE_SIZE], const char *prefix, const char *target)
+static jobq_slice request_name(char out[JOBQ__QUEUE_SIZE], const char *prefix, const char *target)
 {
     jobq__format(out, JOBQ__QUEUE_SIZE, "%s%s", prefix, target);
     return jobq__slice_text(out);
@@ -107,7 +135,7 @@ static int send_request(jobq_queue *queue, jobq_control control, const char *pre
 {
     char name[JOBQ__QUEUE_SIZE];
 
-    control.queue = format_request(name, prefix, target);
+    control.queue = request_name(name, prefix, target);
     control.out = &queue->batch;
     jobq__batch_reset(control.out);
     return jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
@@ -122,7 +150,7 @@ int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_m
 
     rc = rc < 0 ? rc : select_target(queue, worker, &selection);
     if (rc == 0)
-        rc = jobq__pause_store(queue, format_request(name, JOBQ__PAUSE_WORKER, selection.target),
+        rc = jobq__pause_store(queue, request_name(name, JOBQ__PAUSE_WORKER, selection.target),
                                ttl_ms, attribution);
     free_selection(&selection);
     return rc;
@@ -187,7 +215,8 @@ static int stop_selected(jobq_queue *queue, const worker_selection *selection)
     for (size_t i = 0; (worker = jobq_workers_get(selection->workers, i)) != NULL; i++) {
         if (!jobq__target_covers(selection->target, worker->id))
             continue;
-        if (!worker->queues[0]) { /* a caller of jobq_queue_reserve registers no queues */
+        /* A worker that lists no queues is another program's loop, such as Laravel's queue:work. */
+        if (!worker->queues[0]) {
             unstoppable = worker;
             continue;
         }

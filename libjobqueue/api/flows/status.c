@@ -4,8 +4,10 @@
  * jobs, which are its "members".
  *
  * A flow's state and counters are in its "summary". That record is in the key-value map of its
- * "home" queue, the queue of its first member. The flow's id contains a hash of that queue's
- * name.
+ * "home" queue, the queue of its first member. The flow's id contains a hash of that queue's name.
+ *
+ * A jobq__txn is a transaction on one queue's map, which this file only reads. A failed read leaves
+ * its error code in txn.error.
  */
 #include <string.h>
 
@@ -42,6 +44,8 @@ static void copy_string(char *out, size_t size, jobq_slice from)
     jobq__format(out, size, "%.*s", (int)from.n, from.p ? (const char *)from.p : "");
 }
 
+/* The summary counts the members that the flow was `created` with, those `added` while it ran, and
+ * those `started` (enqueued) so far. Its `dead` includes cancelled jobs, unlike the status. */
 static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, jobq_slice home)
 {
     jobq_flow_status status = {.kind = (jobq_flow_kind)summary->kind,
@@ -64,8 +68,8 @@ static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, j
         copy_string(status.failed_error, sizeof(status.failed_error), summary->failure.error);
     }
     /* Once the flow is no longer running, the members that it never enqueued count as skipped. */
-    status.skipped =
-        status.state == JOBQ_FLOW_RUNNING ? 0 : status.total - summary->started + summary->skipped;
+    if (status.state != JOBQ_FLOW_RUNNING)
+        status.skipped = (status.total - summary->started) + summary->skipped;
     status.pending = status.total - status.done - status.failed - status.skipped;
     return status;
 }
@@ -133,13 +137,13 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
 
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out)
 {
-    const jobq_slice likely = jobq__slice_text(jobq_queue_default(queue));
+    const jobq_slice default_queue = jobq__slice_text(jobq_queue_default(queue));
     int rc = JOBQ_ENOTFOUND;
 
     if (!jobq_id_is_flow(id.p, id.n))
         return jobq__flow_not_found(id.p ? id : jobq__slice_text(""));
-    if (jobq__flow_may_be_in(id, likely))
-        rc = read_status(queue->store, likely, id, out);
+    if (jobq__flow_may_be_in(id, default_queue))
+        rc = read_status(queue->store, default_queue, id, out);
     if (rc == JOBQ_ENOTFOUND)
         rc = search_queues(queue->store, id, out);
     if (rc == 0)
@@ -160,7 +164,7 @@ int jobq_queue_find_flow(jobq_queue *queue, const char *id, size_t n, jobq_flow_
 typedef struct {
     jobq_flow_status *items; /* newest first */
     size_t count, limit;
-    const char *after;
+    const char *after; /* the last id of the previous page, or NULL */
 } flow_list;
 
 /* Inserts a flow by its id, which sorts by creation time. A full list drops its oldest flow. */
@@ -178,6 +182,19 @@ static void insert_sorted(flow_list *list, const jobq_flow_status *status)
     list->items[i] = *status;
 }
 
+/* Returns the smallest key that sorts after the flow's summary key, by appending a zero byte. */
+static jobq_slice key_after_flow(jobq__txn *txn, const char *id)
+{
+    const jobq_slice key = jobq__flow_summary_key(txn, jobq__slice_text(id));
+    jobq__buf *next = jobq__txn_encoder(txn);
+
+    jobq__buf_add(next, key.p, key.n);
+    jobq__buf_addc(next, '\0');
+    return jobq__txn_encoded(txn);
+}
+
+/* Merges one page of the queue's flows into the list. The keys of all summaries have the prefix
+ * JOBQ__KEY_FLOW, and sort newest first. */
 static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
 {
     char id[JOBQ_FLOW_ID_SIZE];
@@ -188,14 +205,8 @@ static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
     jobq__txn_init(&txn, store, name);
     range = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, JOBQ__KEY_FLOW, jobq__slice(NULL, 0)),
                                    list->limit);
-    if (list->after) { /* the range begins just after that key */
-        const jobq_slice key = jobq__flow_summary_key(&txn, jobq__slice_text(list->after));
-        jobq__buf *from = jobq__txn_encoder(&txn);
-
-        jobq__buf_add(from, key.p, key.n);
-        jobq__buf_addc(from, '\0');
-        range.from = jobq__txn_encoded(&txn);
-    }
+    if (list->after)
+        range.from = key_after_flow(&txn, list->after);
     jobq__txn_prefetch_range(&txn, &range);
     rc = jobq__txn_fetch(&txn);
     for (size_t i = 0; i < range.count; i++) {
@@ -210,11 +221,21 @@ static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
     return rc;
 }
 
+static int list_all_queues(jobq__store *store, flow_list *list)
+{
+    jobq_batch queues = {0};
+    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
+
+    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
+        rc = list_queue(store, listed->queue, list);
+    jobq__batch_free(&queues);
+    return rc;
+}
+
 int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, size_t limit,
                      jobq_flow_status *list_out)
 {
     flow_list list = {.items = list_out, .limit = limit, .after = after};
-    jobq_batch queues = {0};
     int rc;
 
     jobq__error_clear();
@@ -233,10 +254,7 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
     }
 
     rc = name ? list_queue(queue->store, jobq__slice_text(name), &list)
-              : jobq__index_queues(queue->store, JOBQ__KEY_FLOW, &queues);
-    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
-        rc = list_queue(queue->store, listed->queue, &list);
-    jobq__batch_free(&queues);
+              : list_all_queues(queue->store, &list);
     return rc < 0 ? jobq__count_if_failed(queue, rc) : (int)list.count;
 }
 
@@ -246,12 +264,13 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
  * changes. Returns 0, an error code, or JOBQ_EPENDING at `until_ms` on the monotonic clock. */
 static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *status)
 {
-    const jobq_flow_status found = *status;
+    const jobq_flow_status found = *status; /* a copy, because each read overwrites *status */
     const jobq_slice home = jobq__slice_text(found.queue), id = jobq__slice_text(found.id);
     int64_t pause_ms = MIN_POLL_MS;
     int rc = 0;
 
-    /* If a member was just retried, the flow is running again once that event is applied. */
+    /* The caller may have just retried the failed member. The summary still says "failed" until
+     * the queue's pending flow events have been applied, so apply them and read it again. */
     if (status->state == JOBQ_FLOW_FAILED) {
         jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
         rc = read_status(store, home, id, status);
@@ -356,43 +375,66 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
     return 0;
 }
 
+/* Returns the map key under which the result of the member named `key` is stored. */
+static jobq_slice result_location(jobq__txn *txn, jobq_slice id, const char *key)
+{
+    return jobq__member_result_key(txn, id, jobq__slice_text(key), /* index, unused */ 0);
+}
+
+static int read_member_result(jobq__txn *txn, jobq_slice id, const jobq__flow_summary *summary,
+                              const char *key, jobq_batch *out, jobq_flow_result *result_out)
+{
+    const jobq_slice value = jobq__member_result_get(txn, result_location(txn, id, key));
+
+    if (txn->error)
+        return txn->error;
+    /* A batch does not store null results, so a missing value is no error for its members. */
+    if (!value.p && !is_batch_member(summary, key))
+        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
+    return decode_result(id, key, value, out, result_out);
+}
+
+/* Reads a chain's result when no member was named. The member at index 3 gets the result of member
+ * 2. A reader that is not one of the chain's original members gets the last member's result. */
+static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, jobq_batch *out,
+                                jobq_flow_result *result_out)
+{
+    const bool is_original_member = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
+    jobq__flow_summary summary;
+    int64_t position;
+    char key[24];
+    int rc;
+
+    if (is_original_member) /* read the result in the same round trip as the summary */
+        jobq__txn_prefetch(txn, jobq__member_result_key(txn, id, jobq__slice(NULL, 0), reader - 1));
+    rc = jobq__flow_load(txn, id, &summary);
+    if (rc < 0)
+        return rc;
+
+    position = (is_original_member ? reader : summary.created) - 1;
+    if (summary.kind != JOBQ_FLOW_CHAIN || position < 0)
+        return jobq__error_invalid("key", "the key of a member is required, except for the "
+                                          "previous member of a chain");
+    jobq__format(key, sizeof(key), "%lld", (long long)position);
+    return read_member_result(txn, id, &summary, key, out, result_out);
+}
+
 /* `reader` is the index of the member that asks, or -1 for a caller outside the flow. */
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out)
 {
-    const bool is_original_member = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
     jobq__flow_summary summary;
-    jobq_slice value;
-    char previous[24];
     int rc;
 
-    if (key && strlen(key) > MAX_KEY_BYTES)
+    if (!key)
+        return read_previous_result(txn, id, reader, out, result_out);
+    if (strlen(key) > MAX_KEY_BYTES)
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
-    /* If the wanted member is known already (`key`, or else the one before the reader), its result
-     * is read in the same round trip as the summary. */
-    if (key || is_original_member)
-        jobq__txn_prefetch(txn,
-                           jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
-    rc = jobq__flow_load(txn, id, &summary);
-    if (rc < 0)
-        return rc;
-    if (!key) { /* a member gets the previous member's result, and others get the last one's */
-        const int64_t position = (is_original_member ? reader : summary.created) - 1;
 
-        if (summary.kind != JOBQ_FLOW_CHAIN || position < 0)
-            return jobq__error_invalid("key", "the key of a member is required, except for the "
-                                              "previous member of a chain");
-        jobq__format(previous, sizeof(previous), "%lld", (long long)position);
-        key = previous;
-    }
-    value =
-        jobq__member_result_get(txn, jobq__member_result_key(txn, id, jobq__slice_text(key), 0));
-    if (txn->error)
-        return txn->error;
-    /* A batch does not store null results, so there a missing value is no error. */
-    if (!value.p && !is_batch_member(&summary, key))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
-    return decode_result(id, key, value, out, result_out);
+    /* Read the result in the same round trip as the summary. */
+    jobq__txn_prefetch(txn, result_location(txn, id, key));
+    rc = jobq__flow_load(txn, id, &summary);
+    return rc < 0 ? rc : read_member_result(txn, id, &summary, key, out, result_out);
 }
 
 int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n, const char *key,

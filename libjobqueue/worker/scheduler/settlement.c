@@ -11,8 +11,8 @@
  * - JOBQ_ELEASE: the job is no longer reserved for this worker.
  * - JOBQ_EUNKNOWN: the same, but an earlier call whose reply was lost may have settled it.
  *
- * A "hook" job runs the `failed` callback of a dead job. A handler may consist of steps, as in a
- * saga, and an "undo" is a function that compensates one step.
+ * A job stays in scheduler->jobs->ended until jobq__jobs_drop frees it. If its reply is handled
+ * without dropping the job, a later exchange therefore builds and sends its settlement again.
  */
 #include "worker/scheduler/settlement.h"
 
@@ -49,28 +49,36 @@ void jobq__settlements_free(jobq__scheduler *scheduler)
     jobq__free(scheduler->settlements->jobs);
 }
 
+/* ---- postponing ------------------------------------------------------------------------------ */
+
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
 }
 
-/* Sets when to send the postponed settlements again. `resent` says that they have just been tried,
- * which doubles the delay. */
-void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent)
+/* Doubles the delay, which all postponed settlements share, and starts it anew. */
+static void back_off(jobq__scheduler *scheduler)
 {
     int64_t *delay_ms = &scheduler->settlements->resend_delay_ms;
 
+    *delay_ms = *delay_ms ? 2 * *delay_ms : RESEND_MIN_MS;
+    if (*delay_ms > RESEND_MAX_MS)
+        *delay_ms = RESEND_MAX_MS;
+    scheduler->input.deadlines.resend_at_ms = scheduler->now_ms + *delay_ms;
+}
+
+/* Sets when to send the postponed settlements again. `resent` says that they were just tried. */
+void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent)
+{
     if (scheduler->jobs->postponed == 0) {
-        scheduler->input.deadlines.resend_at_ms = *delay_ms = 0;
+        scheduler->settlements->resend_delay_ms = 0;
+        scheduler->input.deadlines.resend_at_ms = 0;
     } else if (resent) {
-        *delay_ms = *delay_ms ? 2 * *delay_ms : RESEND_MIN_MS;
-        if (*delay_ms > RESEND_MAX_MS)
-            *delay_ms = RESEND_MAX_MS;
-        scheduler->input.deadlines.resend_at_ms = scheduler->now_ms + *delay_ms;
+        back_off(scheduler);
     }
 }
 
-static void postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void postpone_locked_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__jobs_postpone(scheduler, inflight);
     if (scheduler->now_ms - inflight->ended_mono_ms >= LOG_LOCK_AFTER_MS &&
@@ -80,6 +88,57 @@ static void postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
                           "when that ends",
                           inflight->delivery->id);
 }
+
+/* ---- undos ----------------------------------------------------------------------------------- */
+
+/* A handler may consist of steps, and a step may have an "undo" that compensates it, as in a saga.
+ * If a job has charged a card and is then cancelled, it must run once more to refund the charge,
+ * instead of becoming dead at once.
+ *
+ * Reads the job's undos from the store, and changes its disposition accordingly. After a store
+ * error, this postpones the settlement and returns false. */
+static bool adjust_for_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__undo_review review = {.queue = jobq__slice(delivery->queue, delivery->queue_n),
+                                .id = jobq__slice_text(delivery->id),
+                                .worker = scheduler->id,
+                                .token = delivery->token,
+                                .fence = delivery->fence,
+                                .cause = delivery->cause,
+                                .error = inflight->job_error,
+                                .class_only = delivery->policy.error_class_only,
+                                .no_wait = true};
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition);
+    if (rc < 0) {
+        if (rc != JOBQ_EBUSY && jobq__scheduler_should_log(scheduler, "undos", review.queue))
+            jobq__logger_error(scheduler->logger,
+                               "cannot check the undos of job %s, so its outcome is postponed: %s",
+                               delivery->id, jobq_error_message(jobq_error_last()));
+        jobq__jobs_postpone(scheduler, inflight);
+        back_off(scheduler);
+    } else if (*review.message) { /* the handler has returned, but the job must fail */
+        inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+        jobq__inflight_set_error_message(inflight, review.message);
+    }
+    return rc == 0;
+}
+
+/* Starts the undos of a job that has just become dead, if a cancel request arrived between
+ * adjust_for_undos and the settlement. */
+static void undo_if_cancelled(jobq__scheduler *scheduler, const char *id)
+{
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (jobq__undo_if_cancelled(scheduler->store, jobq__slice_text(id)) < 0)
+        jobq__logger_error(scheduler->logger,
+                           "cannot check whether the dead job %s must be undone: %s", id,
+                           jobq_error_message(jobq_error_last()));
+}
+
+/* ---- building a settlement ------------------------------------------------------------------- */
 
 /* A dead job needs an error message even if no handler ran. */
 static void set_missing_handler_error(jobq__inflight *inflight)
@@ -95,6 +154,7 @@ static void set_missing_handler_error(jobq__inflight *inflight)
             "no worker had a handler for this job version within unknown_handler_timeout");
 }
 
+/* Collects what is stored about the attempt. ran_us is negative if the handler never started. */
 static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
                                              const jobq__inflight *inflight)
 {
@@ -127,58 +187,34 @@ static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
-/* Reads whether the job has undos to run before it ends, and changes its disposition accordingly.
- * If the job must fail although its handler has returned, review.message is the error. After a
- * store error, this postpones the settlement and returns false. */
-static bool adjust_for_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    const jobq__delivery *delivery = inflight->delivery;
-    jobq__undo_review review = {.queue = jobq__slice(delivery->queue, delivery->queue_n),
-                                .id = jobq__slice_text(delivery->id),
-                                .worker = scheduler->id,
-                                .token = delivery->token,
-                                .fence = delivery->fence,
-                                .cause = delivery->cause,
-                                .error = inflight->job_error,
-                                .class_only = delivery->policy.error_class_only,
-                                .no_wait = true};
-    int rc;
-
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition);
-    if (rc < 0) {
-        if (rc != JOBQ_EBUSY && jobq__scheduler_should_log(scheduler, "undos", review.queue))
-            jobq__logger_error(scheduler->logger,
-                               "cannot check the undos of job %s, so its outcome is postponed: %s",
-                               delivery->id, jobq_error_message(jobq_error_last()));
-        jobq__jobs_postpone(scheduler, inflight);
-        jobq__settlement_schedule_resend(scheduler, /* resent */ true);
-    } else if (*review.message) {
-        inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
-        jobq__inflight_set_error_message(inflight, review.message);
-    }
-    return rc == 0;
-}
-
+/* Builds the settlement in *out. Returns false if the job must wait for a later exchange. */
 bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    /* Steps are stored as attachments of the job. */
     const bool may_have_steps = delivery->policy.has_attachments || delivery->in_step;
     jobq__ended_delivery ended;
 
-    jobq__jobs_decide(scheduler, inflight);
+    jobq__jobs_decide(scheduler, inflight); /* sets the disposition */
     if (jobq__undos_need_review(&inflight->disposition, delivery->cause, may_have_steps) &&
         !adjust_for_undos(scheduler, inflight))
         return false;
+    /* A hook job is an internal job that runs the `failed` callback of a dead job. It must not
+     * become dead itself, so it counts as done even if it has failed for good. */
     jobq__hooks_adjust_disposition(inflight);
     set_missing_handler_error(inflight);
+
     ended = describe_attempt(scheduler, inflight);
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
+    /* Leave out the details if the store has rejected them (see resend_without_details), or if they
+     * are those of a finished hook job, of which no record is kept. */
     if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
     return true;
 }
+
+/* ---- handling the reply ---------------------------------------------------------------------- */
 
 /* A revision is a new payload for the job's retry. If the store has rejected it, the job fails for
  * good, because the retry must not run with the old payload. Returns true in that case, and the
@@ -194,9 +230,9 @@ static bool fail_if_revision_rejected(jobq__inflight *inflight)
     return true;
 }
 
-/* If the store rejected a value, the settlement is retried once without the error and result.
- * Returns true if it has arranged that retry. */
-static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* If the store rejected a value, the settlement is sent once more, without the error, progress and
+ * result. Returns true if it has arranged that. */
+static bool resend_without_details(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
         return false;
@@ -208,18 +244,20 @@ static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *in
     return true;
 }
 
-/* Whether the store rejected the settlement because the application had already completed the job
- * in its own transaction (jobq_job_done_statement). The store reports that as JOBQ_ELEASE, just
- * like a lost lease. The outcome tells them apart:
- * - If the handler succeeded, the statement completed the job. With a lost lease the statement
- *   would have failed, and the handler with it.
- * - Otherwise the statement is assumed to be the cause only if no lease loss is known and no
- *   earlier attempt to send this settlement may have been executed. */
+/* Whether the application has already completed the job. A handler can get an SQL statement for
+ * that (jobq_job_done_statement), and commit it together with its own writes. The store then
+ * answers the worker's settlement with JOBQ_ELEASE, just as if the lease had expired. */
 static bool is_done_by_statement(const jobq__inflight *inflight)
 {
-    return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&
-           (inflight->outcome == JOBQ_OUTCOME_DONE ||
-            (!inflight->lost && !inflight->maybe_settled));
+    if (!inflight->has_done_statement || inflight->status != JOBQ_ELEASE)
+        return false;
+    /* With a lost lease the statement would have failed, and the handler with it. */
+    if (inflight->outcome == JOBQ_OUTCOME_DONE)
+        return true;
+    /* The handler may have failed before or after its commit. Assume after, unless JOBQ_ELEASE has
+     * another explanation: the lease is known to be lost, or this settlement was already sent in a
+     * call that got no reply. */
+    return !inflight->lost && !inflight->maybe_settled;
 }
 
 /* A job completed in the application's own transaction is done, whatever the handler's outcome. */
@@ -238,24 +276,26 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
         (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
 }
 
-/* Starts the undos of a job that has just become dead, if a cancel request arrived between
- * adjust_for_undos and the settlement. */
-static void undo_if_cancelled(jobq__scheduler *scheduler, const char *id)
+/* Logs and counts the outcome of an application's job, and starts what must follow if the job is
+ * now dead: its `failed` callback and its undos. */
+static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if (jobq__undo_if_cancelled(scheduler->store, jobq__slice_text(id)) < 0)
-        jobq__logger_error(scheduler->logger,
-                           "cannot check whether the dead job %s must be undone: %s", id,
-                           jobq_error_message(jobq_error_last()));
+    inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
+    if (inflight->outcome == JOBQ_OUTCOME_UNSTARTED)
+        inflight->ran_us = -1; /* report no duration */
+    jobq__report_settlement(scheduler, inflight);
+    jobq__hooks_poll_if_inserted(scheduler, inflight);
+    if (inflight->disposition.leaves_undos && inflight->status == 0)
+        undo_if_cancelled(scheduler, inflight->delivery->id);
 }
 
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->status == JOBQ_EBUSY) {
-        postpone(scheduler, inflight);
+        postpone_locked_job(scheduler, inflight);
         return;
     }
-    if (fail_if_revision_rejected(inflight) || retry_without_details(scheduler, inflight))
+    if (fail_if_revision_rejected(inflight) || resend_without_details(scheduler, inflight))
         return;
 
     if (is_done_by_statement(inflight))
@@ -263,17 +303,10 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
     if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
         inflight->status = JOBQ_EUNKNOWN;
 
-    if (inflight->delivery->is_hook_job) {
+    if (inflight->delivery->is_hook_job)
         jobq__hooks_complete(scheduler, inflight);
-    } else {
-        inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
-        if (inflight->outcome == JOBQ_OUTCOME_UNSTARTED)
-            inflight->ran_us = -1; /* report no duration */
-        jobq__report_settlement(scheduler, inflight);
-        jobq__hooks_poll_if_inserted(scheduler, inflight);
-        if (inflight->disposition.leaves_undos && inflight->status == 0)
-            undo_if_cancelled(scheduler, inflight->delivery->id);
-    }
+    else
+        report_and_follow_up(scheduler, inflight);
     jobq__jobs_drop(scheduler, inflight);
 }
 

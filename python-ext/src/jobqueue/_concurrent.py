@@ -32,10 +32,19 @@ if TYPE_CHECKING:
 
 _POLL_SECONDS = 1.0  # needed to notice that the parent process has died, which sends no wakeup
 _FALLBACK_POLL_SECONDS = 0.02  # without a wakeup descriptor
+# core.retire(reason) makes this child exit after its running jobs. If the child crashed before
+# then, the reason would be stored as the error of all those jobs, even the unrelated ones.
+_NO_REASON = ""
 
 
 class ConcurrentAttempt(Attempt):
-    """An attempt that runs concurrently with others."""
+    """One run of a job, concurrent with others. This is the async version of Attempt.run():
+
+        find handler -> handler -> listeners of the outcome -> job.defer() cleanups -> store outcome
+
+    The helpers that need no `await` are inherited. Application code runs through runner.acall(),
+    which returns (True, result) or (False, exception) instead of raising.
+    """
 
     interrupt_error: BaseException | None = None  # why its task was cancelled
     task: asyncio.Task[None] | None = None
@@ -48,28 +57,34 @@ class ConcurrentAttempt(Attempt):
         transactions.concurrent_jobs += 1
         # Once jobs overlap, an open transaction cannot be blamed on any one of them. The flag stays
         # set until no job is running.
-        transactions.overlapped |= transactions.concurrent_jobs > 1
+        if transactions.concurrent_jobs > 1:
+            transactions.overlapped = True
         try:
             with self._sentry_scope() if "sentry_sdk" in sys.modules else nullcontext():
                 await self._arun_stages()
         finally:
             transactions.concurrent_jobs -= 1
-            transactions.overlapped &= transactions.concurrent_jobs > 0
+            if transactions.concurrent_jobs == 0:
+                transactions.overlapped = False
+
+        # A child is normally replaced after a timeout, but a cancelled task has unwound cleanly.
         self.runner.allow_reuse(self.job)
         self.finished = True
-        self.error = self.handler = None
+        self.error = self.handler = None  # run finalizers before the outcome is stored
         self._settle()
 
     async def _arun_stages(self) -> None:
         if self._accept_payload() and self._find_handler() and self._check_connections():
             await self._arun_handler()
-            self._freeze_outcome()
+            self._freeze_outcome()  # listeners can no longer call job.release() or job.fail()
             self._uncancel()
             await self._aend_transactions()
+
             listeners, event = self._outcome_event()
             if event is not None:
                 self._handle_listener_exit(await self.runner.afire(listeners, event))
                 await self._aend_transactions(after_listeners=True)
+
             while self.job._cleanups:
                 ok, error = await self.runner.acall(self.job._cleanups.pop())
                 if not ok:
@@ -78,7 +93,12 @@ class ConcurrentAttempt(Attempt):
         await self._aend_transactions(last=True)
 
     async def _aend_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
-        """Rolls back and reports the transactions left open, like Attempt._end_transactions()."""
+        """Rolls back and reports the database transactions that the previous stage has left open.
+
+        If the job has succeeded, a transaction that a driver began implicitly stays open until the
+        `last` call, because a listener or cleanup may still commit it. An explicit transaction
+        fails the job, unless a listener or an overlapping job may have begun it.
+        """
         left_by_job = not after_listeners and not self.transactions.overlapped
         for rollback in self._rollbacks(last, awaited=True):
             result = await self.runner.acall(rollback.run)
@@ -106,10 +126,12 @@ class ConcurrentAttempt(Attempt):
                 listeners, self._event("job.processing"), stop_on_error=True
             )
             if error is not None:
-                self._handle_result(False, error)
+                self._handle_result(ok=False, value=error)
                 return
+        # Start at middleware 0. The last middleware calls the handler.
         result = await self.runner.acall(self._call_middleware, 0, self.job.payload)
         try:
+            # A job.step() can outlive the handler, as when another step in gather() raises.
             if self._has_steps_to_finish():
                 await self.runner.acall(let_running_steps_finish, self.job)
             self._finish_handler(*result)
@@ -117,14 +139,11 @@ class ConcurrentAttempt(Attempt):
             del result  # avoids a reference cycle through an exception's traceback
 
     def _received_interrupt(self) -> tuple[int, BaseException | None]:
+        """Returns the INTERRUPT_* kind or 0, and the error to report instead of CancelledError."""
         return self.job._interrupt, self.interrupt_error
 
     def _retire(self, reason: str) -> None:
-        """Makes this child exit after its running jobs.
-
-        The reason is omitted: if the child then crashed, it would become the error of all of them.
-        """
-        self.core.retire("")
+        self.core.retire(_NO_REASON)
 
 
 class ConcurrentLoop:
@@ -138,10 +157,11 @@ class ConcurrentLoop:
         self._signal_handler: Any = None  # the SIGURG handler that the event loop installed
 
     def run(self) -> None:
+        """Runs the event loop, and leaves it for each job that must run alone."""
         self.worker._signal_handlers = _signals.save()
         while (attempt := self._run_event_loop()) is not None:
             attempt.run()
-            watch_loaded_modules()
+            watch_loaded_modules()  # the job may have imported more files to watch for changes
             del attempt  # do not keep the payload alive after the job
 
     def _run_event_loop(self) -> Attempt | None:
@@ -159,7 +179,7 @@ class ConcurrentLoop:
                     # Something like SystemExit has escaped from the loop. The loop is resumed so
                     # that the running jobs can finish, and the child then exits.
                     log_exception("a background task or a signal handler", error)
-                    self.core.retire("")
+                    self.core.retire(_NO_REASON)
         finally:
             if not loop.is_closed():
                 loop.remove_signal_handler(signal.SIGURG)
@@ -200,7 +220,8 @@ class ConcurrentLoop:
     async def _fire(self, *details: Any) -> None:
         """Calls an event's listeners, and rolls back the transactions that they leave open."""
         worker = self.worker
-        worker._retire_on_exit(await worker._runner.afire(*worker._listeners_and_event(*details)))
+        listeners, event = worker._listeners_and_event(*details)
+        worker._retire_on_exit(await worker._runner.afire(listeners, event))
         if self.running:  # an open transaction may belong to a running job
             return
         for rollback in worker._transactions.rollbacks(last=True, failed=False, awaited=True):
@@ -215,7 +236,7 @@ class ConcurrentLoop:
         loop = asyncio.get_running_loop()
         if _signals.getsignal(signal.SIGURG) is not self._signal_handler:  # a job replaced it
             self._install_signal_handler(loop)
-        if not self.running:
+        if not self.running:  # undo an earlier job's chdir(), but never during another job
             self.worker._restore_directory()
         attempt.task = loop.create_task(attempt.arun())
         self.running.add(attempt)

@@ -5,9 +5,15 @@ With processes=0 the worker is inline: it runs jobs in the calling process. Othe
 becomes the master, which forks and supervises the children that run jobs. With preload=False,
 children are spawned instead: each executes the program anew.
 
-The loop asks the C library (`_core`) what to do next. The answer is a tuple that starts with a
-STEP_* constant: run a job, run the `failed` hook of a dead (permanently failed) job, fire an event,
-or stop. These constants have nothing to do with job.step().
+The loop asks the C library (`_core`) what to do next. The answer is one of these tuples:
+
+    (STEP_JOB, job, handler index, decoding error)   run a job
+    (STEP_HOOK, job, handler index, JobInfo)         run the `failed` hook of a dead job
+    (STEP_EVENT, name, job, queue, data)             call an event's listeners
+    (STEP_STOP, ...)                                 leave the loop
+
+A dead job is one that has failed permanently. The constants have nothing to do with job.step().
+Attempt (_attempt.py) runs each job, and shares the private members of Worker with this file.
 """
 from __future__ import annotations
 
@@ -130,7 +136,7 @@ class Worker:
         function = task.function if task else handler
         given = {**(task.options if task else {}), **options}
         failed, concurrent, library_options = split_options(name, function, given)
-        queue = task._declared.fixed.get("queue") if task else None
+        queue = task._declared.fixed.get("queue") if task else None  # from @task(queue=...)
         self._core.handle(name, version, library_options, queue)
         self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function), task))
         if task is not None and task.schedule_options:
@@ -304,12 +310,11 @@ class Worker:
         self._stop_was_called = False
         self._core.start(queues, {}, True)  # no option overrides, a single job
         with worker_default(self.queue):
-            _, jobs, exit_status = self._run_inline(single_job=True)
-        if exit_status is not None:
-            sys.exit(exit_status or _core.EXIT_INTERRUPTED)
+            _, jobs, sys_exit_status = self._run_inline(single_job=True)
+        _repeat_sys_exit(sys_exit_status)
         reason, _ = self._core.stop_summary()
         if reason == "shutdown requested" and not self._stop_was_called:
-            raise KeyboardInterrupt
+            raise KeyboardInterrupt  # the request came from a Unix signal
         return jobs > 0
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
@@ -332,27 +337,26 @@ class Worker:
                 "async_concurrency requires async middleware, because a synchronous middleware "
                 "would block the other jobs"
             )
-        exit_status: int | None = None
+        sys_exit_status: int | None = None
         with _running_worker():
             try:
                 self._apply_output(output)
-                if not self._core.is_spawned():
+                if not self._core.is_spawned():  # a spawned child must not repeat the event
                     self._fire_or_exit("worker.starting")
                 _process.flush_output()
-                # In the master, start() returns only when the worker has stopped. It also returns
-                # in each child that it forks. False means that the worker is not limited to a
-                # single job.
-                role, code = self._core.start(queues, overrides, False)
+                # Like fork(), start() returns in several processes: at once in each child or an
+                # inline worker, and in the master only when the worker has stopped.
+                single_job = False
+                role, code = self._core.start(queues, overrides, single_job)
                 if role == _core.ROLE_CHILD:
                     self._run_child()
                 if role == _core.ROLE_INLINE:
-                    code, _, exit_status = self._run_inline(single_job=False)
+                    code, _, sys_exit_status = self._run_inline(single_job)
             finally:  # not reached in a child
                 self._core.set_output(None)
         reason, jobs = self._core.stop_summary()
         self._fire_or_exit("worker.stopping", {"reason": reason, "code": code, "jobs": jobs})
-        if exit_status is not None:
-            sys.exit(exit_status or _core.EXIT_INTERRUPTED)
+        _repeat_sys_exit(sys_exit_status)
         return code
 
     def _has_concurrent_handlers(self) -> bool:
@@ -365,6 +369,8 @@ class Worker:
             output.flush()
             self._core.set_output(output.fileno())
 
+    # ---- listeners ---------------------------------------------------------------------------
+
     def _fire(self, name: str, data: dict[str, Any] | None = None) -> BaseException | None:
         """Calls an event's listeners. Returns the SystemExit if one of them called sys.exit()."""
         listeners = self._listeners.get(name)
@@ -374,12 +380,21 @@ class Worker:
             listeners, Event(name, connection=self.queue.connection, data=data or {})
         )
 
+    def _fire_or_exit(self, name: str, data: dict[str, Any] | None = None) -> None:
+        system_exit = self._fire(name, data)
+        if system_exit is not None:
+            raise system_exit
+
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         """Logs a permanent failure. The Celery worker overrides this method."""
         log_dead_job(info, cause)
 
     def _end_listener_transactions(self) -> None:
-        """Rolls back the transactions that listeners leave open between jobs."""
+        """Rolls back the transactions that listeners leave open between jobs.
+
+        `last` says that no later code will commit them. `runner.awaited` says that async code has
+        run since it was reset, so Django's thread for async code must be checked too.
+        """
         runner = self._runner
         for rollback in self._transactions.rollbacks(
             last=True, failed=False, awaited=runner.awaited
@@ -397,13 +412,17 @@ class Worker:
         if not ok:
             log_exception("rolling back an open transaction", result)
             self._core.abandon_connection()
+        # A rollback in Django's thread for async code finds the name only as it runs.
         return rollback.explicit_connection or (result if ok else None)
 
     def _fire_child_started(self, resume: bool = False) -> BaseException | None:
         """Calls the listeners of child.started, and retries each one until it succeeds.
 
         Returns None, or the last exception if a listener called sys.exit() or the worker stopped
-        first. With `resume`, the listeners that succeeded in an earlier run_next() are skipped.
+        first.
+
+        Every run_next() starts the worker anew, but a listener that opens a connection should run
+        only once. run_next() therefore sets `resume`, which skips the listeners that succeeded.
         """
         error = None
         listeners = self._listeners.get("child.started", [])
@@ -418,28 +437,25 @@ class Worker:
                 self._child_started_count += 1
             elif isinstance(error, SystemExit) or not self._wait_to_retry_listener():
                 break
+        # A rollback must not undo the settings that a listener made, such as `SET search_path`.
         self._transactions.exempt_setup_transactions()
         self._end_listener_transactions()
         return error
 
     def _wait_to_retry_listener(self) -> bool:
-        """Waits for the backoff after child.started failed. Returns False if the worker stops."""
+        """Waits for the backoff after child.started failed. Returns False if the worker stops.
+
+        Runner.fire() has reported the failure to the library, so next() delivers no job. It sleeps,
+        and answers STEP_EVENT when the listener should be called again.
+        """
         return bool(self._core.next()[0] == _core.STEP_EVENT)
 
-    def _restore_signal_handlers(self) -> None:
-        if not _core.has_signal_handlers(*self._signal_handlers):
-            self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
-
     def _fire_child_stopping(self) -> None:
-        # After an interruption a listener could commit the transaction that the job left open.
+        # needs_restart() means that a job was interrupted, for example by a timeout. A listener
+        # could then commit the transaction that the job left half done.
         if not self._core.needs_restart():
             self._fire("child.stopping")
             self._end_listener_transactions()
-
-    def _fire_or_exit(self, name: str, data: dict[str, Any] | None = None) -> None:
-        error = self._fire(name, data)
-        if error is not None:
-            raise error
 
     # ---- the loop ----------------------------------------------------------------------------
 
@@ -454,7 +470,7 @@ class Worker:
             step = self._core.next()
             if step[0] == _core.STEP_JOB:
                 jobs += 1
-                attempt = Attempt(self, step[1], step[2], step[3])  # as in _make_attempt()
+                attempt = Attempt(self, step[1], step[2], step[3])  # _make_attempt(), inlined
             elif step[0] == _core.STEP_HOOK:
                 attempt = self._make_attempt(*step)
             elif step[0] == _core.STEP_STOP:
@@ -466,7 +482,7 @@ class Worker:
                 continue
             del step  # do not keep the payload alive after the job
             attempt.run()
-            watch_loaded_modules()
+            watch_loaded_modules()  # the job may have imported more files to watch for changes
             if attempt.exit_status is not None and not self._is_child:
                 return jobs, attempt.exit_status
             del attempt
@@ -487,6 +503,11 @@ class Worker:
         """Makes this child exit before its next job if a listener called sys.exit()."""
         if isinstance(error, SystemExit):
             self._core.retire("a listener called sys.exit()")
+
+    def _restore_signal_handlers(self) -> None:
+        """Removes the signal handlers that a job or listener has installed."""
+        if not _core.has_signal_handlers(*self._signal_handlers):
+            self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
 
     def _save_directory(self) -> None:
         try:
@@ -509,18 +530,24 @@ class Worker:
             log_exception("restoring the working directory", error)
 
     def _run_inline(self, single_job: bool) -> tuple[int, int, int | None]:
-        """Returns (exit code, number of jobs run, status passed to sys.exit() or None)."""
-        jobs, exit_status = 0, None
+        """Runs jobs in the calling process.
+
+        Returns the worker's own exit code, the number of jobs run, and the status with which a job
+        or listener called sys.exit(), or None. With `single_job`, another run_next() may follow, so
+        child.stopping is not fired and the event loop stays open.
+        """
+        jobs, sys_exit_status = 0, None
         self._save_directory()
         try:
             Transactions.active = self._transactions
+            # A transaction that is already open, such as a test's, must not be rolled back.
             self._transactions.exempt_caller_transactions()
             error = self._fire_child_started(resume=single_job)
             if isinstance(error, SystemExit):
-                exit_status = _process.exit_status(error)
+                sys_exit_status = _process.exit_status(error)
             else:
                 self._job_log.start()
-                jobs, exit_status = self._loop()
+                jobs, sys_exit_status = self._loop()
             if not single_job:
                 self._fire_child_stopping()
         finally:
@@ -529,24 +556,38 @@ class Worker:
             if not single_job:
                 self._runner.close()
             code = self._core.finish()
-        return code, jobs, exit_status
+        return code, jobs, sys_exit_status
+
+    def _prepare_child_process(self) -> None:
+        if not self._core.is_spawned():  # forked, rather than started with preload=False
+            gc.freeze()  # the collector would copy the memory pages shared with the master
+            self._runner.forget_loop()
+            _process.reset_after_fork(self._core.finish)
+        os.register_at_fork(after_in_child=_process.restore_signals)
+        _process.enable_line_buffering()
+        self._save_directory()
+        _signals.enable_traces(self._core)  # for a stack trace if this child crashes or is killed
+
+    def _shut_down_child(self) -> None:
+        # An exit handler must not commit the transaction of a job that was interrupted. In that
+        # case begin_exit() closes the network connections, which leaves only SQLite to roll back.
+        was_interrupted = self._core.begin_exit()
+        if was_interrupted:
+            _process.roll_back_sqlite()
+        self._fire_child_stopping()
+        self._runner.close()
 
     def _run_child(self) -> NoReturn:
         """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
         Transactions.active = self._transactions
         try:
-            if not self._core.is_spawned():  # forked, rather than started with preload=False
-                gc.freeze()  # the collector would copy the memory pages shared with the master
-                self._runner.forget_loop()
-                _process.reset_after_fork(self._core.finish)
-            os.register_at_fork(after_in_child=_process.restore_signals)
-            _process.enable_line_buffering()
-            self._save_directory()
-            _signals.enable_traces(self._core)
-            inherited = _signals.handlers()
+            self._prepare_child_process()
+            inherited_handlers = _signals.handlers()
             error = self._fire_child_started()
-            _signals.guard(self._core, inherited, _process.MASTER_SIGNALS)
+            # Keep the application's signal handlers, including those that the listeners have just
+            # installed, from raising exceptions inside the worker's own code.
+            _signals.guard(self._core, inherited_handlers, _process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
             self._job_log.start()
@@ -554,19 +595,15 @@ class Worker:
                 ConcurrentLoop(self).run()
             else:
                 self._loop()
-
-            was_interrupted = self._core.begin_exit()
-            if was_interrupted:
-                _process.roll_back_sqlite()
-            self._fire_child_stopping()
-            self._runner.close()
+            self._shut_down_child()
         except BaseException as error:
             log_exception("the worker loop", error)
         _process.flush_output()
         try:
+            # begin_exit() is repeated, because an exception may have skipped _shut_down_child().
             _process.exit_child(self._core.finish, interrupted=self._core.begin_exit())
         finally:
-            os._exit(1)
+            os._exit(1)  # reached only if exit_child() failed to end the process
 
 
 @contextmanager
@@ -593,6 +630,15 @@ def _running_worker(allow_loop: bool = False) -> Iterator[None]:
     finally:
         _running = False
         signal.signal(signal.SIGURG, previous or signal.SIG_DFL)
+
+
+def _repeat_sys_exit(status: int | None) -> None:
+    """Exits if an inline job or listener called sys.exit(status), which the worker had caught.
+
+    Status 0 is replaced, so that a process manager does not take the exit for an orderly stop.
+    """
+    if status is not None:
+        sys.exit(status or _core.EXIT_INTERRUPTED)
 
 
 def _split_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:

@@ -82,41 +82,52 @@ JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *que
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
-/* An erasure deletes all jobs that match a filter such as the tag user:42, and the data that
- * derives from them. This object receives the jobs that are embedded in another: those that the
- * framework stores in its payload and pushes later, such as the rest of a chain. */
+/* An erasure (see jobq_queue_apply) deletes one person's data: all jobs that match a filter such as
+ * the tag user:42, and the data that derives from them. It needs a framework's help in two places:
+ *
+ * - The framework has records of its own, such as Laravel's failed_jobs table or Celery's results.
+ * - A job can be embedded in another. In the Laravel chain [Mail(42), Mail(43)], the first job has
+ *   the second in its payload, so deleting the first would lose the mail to user 43. Only the
+ *   framework can read that payload.
+ *
+ * The framework's adapter provides this help by registering a jobq_eraser. */
+
+/* Collects the jobs that are embedded in one outer job, during a call of `list_embedded`. */
 typedef struct jobq_embedded_jobs jobq_embedded_jobs;
 
 /* Reports one embedded job, so that the erasure can compare it with its filter. `message` has its
  * name, payload, tags and group.
  *
- * The embedded job inherits the tags and arguments of the outer job, unless its context has the
- * entry "$origin", which names the job that it derives from. If the outer job is dead and matches,
- * the message's id, if any, is passed to `erase` below, because the framework may have stored the
- * outer job's error under that id.
+ * The embedded job inherits the tags and arguments of the outer job. If it derives from a different
+ * job, name that job in the entry "$origin" of the message's context (doc/reference/payload.md).
  *
- * The message may be changed, and the caller frees it. An invalid one makes the erasure fail.
+ * Set the message's id if the framework has assigned one. When a task fails, Celery stores its
+ * error under the ids of the rest of its chain too. Erasing a dead outer job therefore also passes
+ * the ids of its embedded jobs to `erase`.
+ *
+ * The call may change the message, which the caller frees. An invalid message fails the erasure.
  * @since 0.1 */
 JOBQ_API void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message);
 
-/* Callbacks that extend an erasure (see jobq_queue_apply) to a framework's own records, such as
- * Laravel's failed_jobs table or Celery's results. */
+/* A framework's callbacks. They run in the thread of the erasure. A callback that cannot do all of
+ * its work writes the reason into `problem`.
+ *
+ * `list_embedded` and `job_deleted` are called only for marked jobs. The adapter marks a job when
+ * pushing it, by setting the entry "$eraser" of the job's context to the name in `framework`. */
 typedef struct {
     const char *framework; /* the framework's name; borrowed */
-    /* Deletes or only counts the records that match the filter's queue, name, tag, arg, group and
-     * search, or that belong to one of the erased jobs in `ids`, and returns their number. If some
-     * may remain, it says why in `problem`. It is called in the thread of the erasure, and may use
-     * the queue handle. */
+    /* Deletes the framework's records that match the filter's queue, name, tag, arg, group and
+     * search, or that belong to one of the erased jobs in `ids`. Returns their number. A dry run
+     * only counts them. The callback may use the queue handle. */
     int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Calls jobq_embedded_jobs_add for each job that is embedded in `job`. A framework asks for
-     * this by pushing the job with its name in the context entry "$eraser". It is called in the
-     * same thread as `erase`, possibly several times for a job. The job is not deleted if this is
-     * NULL or reports a problem. */
+    /* Calls jobq_embedded_jobs_add for each job that is embedded in `job`. It may be called several
+     * times for one job. If the callback is NULL or reports a problem, `job` is not deleted. */
     void (*list_embedded)(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
                           char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Optional. Called after such a job was deleted while it waited, or before its failure hook
-     * had run, to release its locks and update its batch. Never called in a dry run. */
+    /* Optional. Releases the locks of a deleted job and updates its batch, as the framework would
+     * have done when the job ended. It is called if the job was still waiting, or was dead but its
+     * `failed` callback had not run yet. It is never called in a dry run. */
     void (*job_deleted)(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE]);
     void *user_data;
 } jobq_eraser;
@@ -126,8 +137,9 @@ JOBQ_API void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser
 
 /* ---- diagnostics ----------------------------------------------------------------------------- */
 
-/* Like jobq_queue_doctor, for a caller that has counted the queues recently. `get_stats` fills the
- * JOBQ_STATS values of a queue, or returns false to have it counted. It may be NULL. @since 0.1 */
+/* Runs the health checks of jobq_queue_doctor, but reuses job counts that the caller has cached.
+ * `get_stats` writes the JOBQ_STATS values of the queue `name`. If it is NULL or returns false, the
+ * queue's jobs are counted in the store. @since 0.1 */
 JOBQ_API int jobq_queue_doctor_with_stats(
     jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
     void (*found)(void *user_data, const jobq_finding *finding), void *user_data);
