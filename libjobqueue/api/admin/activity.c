@@ -11,9 +11,6 @@
  * - USAGE: the CPU time of those attempts. The peak is their memory in KB.
  * - FAILURE: the last of those attempts that failed. The peak is its time.
  * - BACKLOG: the peak is the queue's number of unfinished jobs in one minute.
- *
- * In this file, `queue` is the connection handle, and the parameter `name` is the name of a queue,
- * or NULL for all queues.
  */
 #include "core/activity.h"
 
@@ -28,17 +25,23 @@
 enum {
     MINUTE_MS = 60000,
     DAY_MINUTES = 1440,
-    /* The most entries that one read returns (the `weight` of its range), which limits the memory.
-     * The oldest entries are left out. */
-    ENTRIES_MAX = 200000
+    ENTRIES_MAX = 200000 /* per read, to limit the memory; the oldest entries are left out */
 };
 
-/* Fills range->entries with the entries that the range selects, newest first. */
-static int read_entries(jobq_queue *queue, const char *name, jobq_activity_range *range)
+/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`. */
+static jobq_activity_range range_since(uint8_t kind, int64_t from_ms, jobq_batch *memory)
 {
-    const int rc = name ? jobq__check_queue(name, strlen(name)) : 0;
+    return (jobq_activity_range){
+        .kind = kind, .from_ms = from_ms, .weight = ENTRIES_MAX, .out = memory};
+}
 
-    range->queue = jobq__slice_text(name);
+/* Fills the linked list range->entries, newest first. `queue` is the connection to the store, and
+ * counts its failed calls. A NULL queue_name selects all queues. */
+static int read_entries(jobq_queue *queue, const char *queue_name, jobq_activity_range *range)
+{
+    const int rc = queue_name ? jobq__check_queue(queue_name, strlen(queue_name)) : 0;
+
+    range->queue = jobq__slice_text(queue_name);
     return rc < 0 ? rc
                   : jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, range));
 }
@@ -81,17 +84,18 @@ static int compare_entries(const void *left, const void *right)
 static const jobq_activity **sort_entries(const jobq_activity_range *range, size_t *count_out)
 {
     const jobq_activity **sorted;
-    size_t count = 0;
+    size_t count = 0, position;
 
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
         count++;
     sorted = jobq_batch_alloc(range->out, (count + 1) * sizeof(jobq_activity *));
     if (!sorted)
         return NULL;
-    *count_out = count;
+    position = count;
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
-        sorted[--count] = entry;
-    qsort(sorted, *count_out, sizeof(jobq_activity *), compare_entries);
+        sorted[--position] = entry;
+    qsort(sorted, count, sizeof(jobq_activity *), compare_entries);
+    *count_out = count;
     return sorted;
 }
 
@@ -136,14 +140,11 @@ static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
         sum->run_max_us = entry->peak;
 }
 
-/* Adds the usage entries to the name entries that `range` has. */
-static int append_usage(jobq_queue *queue, const char *name, jobq_activity_range *range)
+/* Reads the USAGE entries of the same time span, and appends them to range->entries. */
+static int append_usage(jobq_queue *queue, const char *queue_name, jobq_activity_range *range)
 {
-    jobq_activity_range usage = {.kind = JOBQ__ACTIVITY_USAGE,
-                                 .from_ms = range->from_ms,
-                                 .weight = range->weight,
-                                 .out = range->out};
-    const int rc = read_entries(queue, name, &usage);
+    jobq_activity_range usage = range_since(JOBQ__ACTIVITY_USAGE, range->from_ms, range->out);
+    const int rc = read_entries(queue, queue_name, &usage);
     jobq_activity **end = &range->entries;
 
     while (*end)
@@ -200,22 +201,23 @@ static int find_time_span(jobq_queue *queue, int64_t minutes, int64_t *from_ms, 
     return 0;
 }
 
-int jobq_queue_name_metrics(jobq_queue *queue, const char *name, int64_t minutes,
+int jobq_queue_name_metrics(jobq_queue *queue, const char *queue_name, int64_t minutes,
                             jobq_name_metrics **list_out, size_t *count_out, int64_t *span_ms_out)
 {
-    jobq_batch batch = {0};
-    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_NAME, .weight = ENTRIES_MAX, .out = &batch};
-    int64_t now_ms = 0;
-    int rc = find_time_span(queue, minutes, &range.from_ms, &now_ms);
+    jobq_batch memory = {0};
+    jobq_activity_range range;
+    int64_t from_ms = 0, now_ms = 0;
+    int rc = find_time_span(queue, minutes, &from_ms, &now_ms);
 
     if (rc < 0)
         return rc;
-    rc = read_entries(queue, name, &range);
-    rc = rc < 0 ? rc : append_usage(queue, name, &range);
+    range = range_since(JOBQ__ACTIVITY_NAME, from_ms, &memory);
+    rc = read_entries(queue, queue_name, &range);
+    rc = rc < 0 ? rc : append_usage(queue, queue_name, &range);
     rc = rc < 0 ? rc : sum_names(&range, list_out, count_out);
     if (rc == 0)
-        *span_ms_out = now_ms - range.from_ms;
-    jobq__batch_free(&batch);
+        *span_ms_out = now_ms - from_ms;
+    jobq__batch_free(&memory);
     return rc;
 }
 
@@ -224,30 +226,31 @@ void jobq_name_metrics_free(jobq_name_metrics *list)
     jobq__free(list);
 }
 
-int jobq_queue_name_series(jobq_queue *queue, const char *name, const char *job_name,
+int jobq_queue_name_series(jobq_queue *queue, const char *queue_name, const char *job_name,
                            int64_t minutes, jobq_name_series *series_out)
 {
     const int64_t step_ms = JOBQ__NAME_PERIOD_MS;
-    jobq_batch batch = {0};
-    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_NAME, .weight = ENTRIES_MAX, .out = &batch};
-    int64_t now_ms = 0;
-    int rc = find_time_span(queue, minutes, &range.from_ms, &now_ms);
+    jobq_batch memory = {0};
+    jobq_activity_range range;
+    int64_t from_ms = 0, now_ms = 0;
+    int rc = find_time_span(queue, minutes, &from_ms, &now_ms);
 
     if (rc < 0)
         return rc;
-    *series_out = (jobq_name_series){.first_at_ms = range.from_ms,
+    range = range_since(JOBQ__ACTIVITY_NAME, from_ms, &memory);
+    *series_out = (jobq_name_series){.first_at_ms = from_ms,
                                      .step_ms = step_ms,
-                                     .count = (size_t)((now_ms - range.from_ms) / step_ms + 1)};
-    rc = read_entries(queue, name, &range);
+                                     .count = (size_t)((now_ms - from_ms) / step_ms + 1)};
+    rc = read_entries(queue, queue_name, &range);
     for (const jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
-        const size_t i = (size_t)((entry->at_ms - range.from_ms) / step_ms);
+        const size_t i = (size_t)((entry->at_ms - from_ms) / step_ms);
         const char *label = entry->label.n > 0 ? entry->label.p : "";
 
         if (i < series_out->count &&
             (strcmp(label, job_name) == 0 || strcmp(jobq_display_name(label), job_name) == 0))
             add_entry(&series_out->points[i], entry);
     }
-    jobq__batch_free(&batch);
+    jobq__batch_free(&memory);
     return rc;
 }
 
@@ -278,22 +281,29 @@ static bool has_recovered(const jobq_failing_name *failing, const jobq_record *j
            (!job || job->state == JOBQ_DONE);
 }
 
-/* Passes a job name and its last error to `visit`, unless the name has recovered. `entry` is the
- * list of all FAILURE entries, newest first. Returns 1 if it has called `visit`, 0 if not, or an
- * error code. */
-static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
-                         const jobq_activity *entry, int64_t now_ms, jobq_failing_visitor visit,
-                         void *user_data)
+static const jobq_activity *find_last_failure(const jobq_activity_range *failures,
+                                              const jobq_name_metrics *metrics)
 {
+    for (const jobq_activity *entry = failures->entries; entry; entry = entry->next)
+        if (is_entry_of(entry, metrics))
+            return entry; /* the list is newest first */
+    return NULL;
+}
+
+/* Passes a job name and its last error to `visit` and increments *visited, unless the name has
+ * recovered. `failures` has the FAILURE entries of all names. */
+static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
+                         const jobq_activity_range *failures, int64_t now_ms,
+                         jobq_failing_visitor visit, void *user_data, size_t *visited)
+{
+    const jobq_activity *entry = find_last_failure(failures, metrics);
     jobq_failing_name failing = {.metrics = metrics};
     jobq_batch found = {0};
     jobq__job_error error;
     const char *id;
     int rc;
 
-    while (entry && !is_entry_of(entry, metrics))
-        entry = entry->next;
-    if (!entry || entry->data.n == 0) /* the name first failed after that list was read */
+    if (!entry || entry->data.n == 0) /* the name first failed after `failures` was read */
         return 0;
 
     /* The data is the id of the job, optionally followed by a NUL and the class of its error. */
@@ -315,49 +325,52 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
         rc = 0;
     if (rc == 0 && !has_recovered(&failing, found.first, now_ms)) {
         visit(user_data, &failing);
-        rc = 1;
+        (*visited)++;
     }
     jobq__batch_free(&found);
     return jobq__count_if_failed(queue, rc);
 }
 
-int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
+/* Reads the metrics of each job name, sorted with the most failed attempts first. */
+static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int64_t from_ms,
+                                  jobq_batch *memory, jobq_name_metrics **list_out,
+                                  size_t *count_out)
+{
+    jobq_activity_range range = range_since(JOBQ__ACTIVITY_NAME, from_ms, memory);
+    int rc = read_entries(queue, queue_name, &range);
+
+    if (rc == 0)
+        rc = sum_names(&range, list_out, count_out);
+    if (rc == 0 && *count_out > 0)
+        qsort(*list_out, *count_out, sizeof(**list_out), compare_most_failures);
+    return rc;
+}
+
+int jobq_queue_failing(jobq_queue *queue, const char *queue_name, size_t limit,
                        jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
 {
-    jobq_batch batch = {0};
-    jobq_activity_range range = {
-        .kind = JOBQ__ACTIVITY_FAILURE, .weight = ENTRIES_MAX, .out = &batch};
-    const jobq_activity *failures;
+    jobq_batch memory = {0};
+    jobq_activity_range failures;
     jobq_name_metrics *list = NULL;
-    size_t count = 0;
-    int64_t now_ms = 0;
+    size_t count = 0, visited = 0;
+    int64_t from_ms, now_ms = 0;
     int rc;
 
     jobq__error_clear();
     rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
-    /* Cover the current period and the previous one. */
-    range.from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
-    *span_ms_out = now_ms - range.from_ms;
-    rc = rc < 0 ? rc : read_entries(queue, name, &range);
-    failures = range.entries;
+    /* Cover the current ten-minute period and the previous one. */
+    from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
+    *span_ms_out = now_ms - from_ms;
 
-    /* The numbers of failures are in the NAME entries of the same time span. */
-    range.kind = JOBQ__ACTIVITY_NAME;
-    if (rc == 0 && failures) {
-        rc = read_entries(queue, name, &range);
-        if (rc == 0)
-            rc = sum_names(&range, &list, &count);
-    }
+    failures = range_since(JOBQ__ACTIVITY_FAILURE, from_ms, &memory);
+    rc = rc < 0 ? rc : read_entries(queue, queue_name, &failures);
+    if (rc == 0 && failures.entries)
+        rc = rank_names_by_failures(queue, queue_name, from_ms, &memory, &list, &count);
 
-    if (count > 0)
-        qsort(list, count, sizeof(*list), compare_most_failures);
-    for (size_t i = 0; i < count && limit > 0 && list[i].failed > 0 && rc >= 0; i++) {
-        rc = visit_failing(queue, &list[i], failures, now_ms, visit, user_data);
-        if (rc > 0)
-            limit--;
-    }
+    for (size_t i = 0; i < count && visited < limit && list[i].failed > 0 && rc >= 0; i++)
+        rc = visit_failing(queue, &list[i], &failures, now_ms, visit, user_data, &visited);
     jobq_name_metrics_free(list);
-    jobq__batch_free(&batch);
+    jobq__batch_free(&memory);
     return rc < 0 ? rc : 0;
 }
 
@@ -376,12 +389,12 @@ static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, 
     for (int64_t i = 0; i < minutes; i++)
         values[i] = -1;
     for (size_t i = 0; i < count; i++) {
+        const bool queue_has_later_sample = i + 1 < count && !starts_series(sorted, i + 1);
         const int64_t start = sorted[i]->at_ms / MINUTE_MS - first_minute;
         int64_t end = start + 1 + JOBQ__BACKLOG_GAP_MINUTES;
 
-        if (i + 1 < count && !starts_series(sorted, i + 1) &&
-            sorted[i + 1]->at_ms / MINUTE_MS - first_minute < end)
-            end = sorted[i + 1]->at_ms / MINUTE_MS - first_minute;
+        if (queue_has_later_sample)
+            end = jobq__min(end, sorted[i + 1]->at_ms / MINUTE_MS - first_minute);
         for (int64_t m = start > 0 ? start : 0; m < end && m < minutes; m++) {
             values[m] = values[m] < 0 ? 0 : values[m];
             add_saturating(&values[m], sorted[i]->peak);
@@ -390,20 +403,21 @@ static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, 
     return 0;
 }
 
-int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t first_minute, size_t count,
-                        int64_t *values_out)
+int jobq_queue_backlogs(jobq_queue *queue, const char *queue_name, int64_t first_minute,
+                        size_t count, int64_t *values_out)
 {
-    jobq_batch batch = {0};
-    jobq_activity_range range = {
-        .kind = JOBQ__ACTIVITY_BACKLOG, .weight = ENTRIES_MAX, .out = &batch};
+    jobq_batch memory = {0};
+    jobq_activity_range range;
     int rc = check_between_1_and_max("count", (int64_t)count, DAY_MINUTES);
 
     rc = rc < 0 ? rc : check_between_1_and_max("first_minute", first_minute, UINT32_MAX);
     if (rc < 0)
         return rc;
-    range.from_ms = (first_minute - JOBQ__BACKLOG_GAP_MINUTES) * MINUTE_MS;
-    rc = read_entries(queue, name, &range);
+    /* A sample from shortly before the first minute may still count for that minute. */
+    range = range_since(JOBQ__ACTIVITY_BACKLOG,
+                        (first_minute - JOBQ__BACKLOG_GAP_MINUTES) * MINUTE_MS, &memory);
+    rc = read_entries(queue, queue_name, &range);
     rc = rc < 0 ? rc : sum_backlogs(&range, first_minute, (int64_t)count, values_out);
-    jobq__batch_free(&batch);
+    jobq__batch_free(&memory);
     return rc;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes a store, and manages its connections. Opening only validates the DSN; the first
- * operation connects. "Master" means the primary Redis server.
+ * Opens and closes a store (the client for the jobs in one Redis database), and manages its
+ * connections. Opening only validates the DSN; the first operation connects. "Master" means the
+ * primary Redis server.
  *
  * Every connection starts with a handshake, one pipeline that logs in and selects the database.
  * Connections for ordinary commands set `check_server`, which also verifies the server's version
@@ -36,22 +37,23 @@ static bool is_sentinel(const jobq_driver_config *config)
     return strstr(config->scheme, "-sentinel") != NULL;
 }
 
+static bool is_unix_socket(const jobq_driver_config *config)
+{
+    return strcmp(config->scheme, "redis+unix") == 0;
+}
+
 /* The database number is the DSN's path. With Sentinel it follows the master name, and with a Unix
  * socket it is the option db. */
 static int read_database(const jobq_driver_config *config, int *database_out)
 {
-    bool is_unix = strcmp(config->scheme, "redis+unix") == 0;
     jobq_slice value = jobq__slice_text(jobq__dsn_option(config, "db"));
     int64_t database = 0;
 
-    if (is_unix && config->path.n == 0)
-        return jobq__redis_config_error(
-            "the DSN has no socket path: use redis+unix:///run/redis.sock");
     if (is_sentinel(config)) {
         const char *slash = strchr(config->path.p, '/');
 
         value = jobq__slice_text(slash ? slash + 1 : NULL);
-    } else if (!is_unix && config->path.n) {
+    } else if (!is_unix_socket(config) && config->path.n) {
         value = config->path;
     }
     if (value.n &&
@@ -92,6 +94,9 @@ static int validate_config(const jobq_driver_config *config)
         return jobq__redis_config_error(
             "the DSN lists several hosts, which requires redis-sentinel:// "
             "or redis-cluster://");
+    if (is_unix_socket(config) && config->path.n == 0)
+        return jobq__redis_config_error(
+            "the DSN has no socket path: use redis+unix:///run/redis.sock");
     return 0;
 }
 
@@ -105,6 +110,7 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
 
     store->config = config;
     store->conn.fd = store->finished_reader.conn.fd = -1;
+    /* This builds the start of all key names in the buffer store->base. */
     jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
     rc = store->base.failed ? jobq__error_nomem() : validate_config(config);
     if (rc == 0 && uses_tls(config))
@@ -148,7 +154,9 @@ void jobq__redis_disconnect(rds_store *store)
     jobq__redis_close_conn(&store->conn);
     if (store->cluster)
         jobq__redis_cluster_disconnect(store);
-    store->direct.known = false; /* forget which stream last supplied jobs (exchange.c) */
+    /* As a shortcut, a worker reads directly from the stream that last had jobs (exchange.c).
+     * After reconnecting, it must search all streams again. */
+    store->direct.known = false;
 }
 
 bool jobq__redis_is_connected(const rds_store *store)
@@ -225,6 +233,17 @@ static int handshake_error(rds_store *store, const rds_reply *reply, bool is_log
                                   "%s (database %d)", cause.message, store->database);
 }
 
+/* Reads the schema version and verifies the server. `replies` starts at the reply to SELECT. */
+static int read_server_info(rds_store *store, rds_reply **replies)
+{
+    if (!store->cluster) {
+        if (replies[SCHEMA_REPLY]->type == RDS_ERROR)
+            return jobq__redis_reply_error(store, replies[SCHEMA_REPLY]);
+        store->schema = jobq__redis_parse_schema(replies[SCHEMA_REPLY]);
+    }
+    return jobq__redis_check_server(store, replies[INFO_REPLY], replies[TIME_REPLY]);
+}
+
 /* Checks the replies to add_handshake(). AUTH and ROLE, if they were sent, come before SELECT. */
 static int read_handshake(rds_store *store, rds_reply **replies, size_t select_index,
                           bool check_server)
@@ -237,41 +256,44 @@ static int read_handshake(rds_store *store, rds_reply **replies, size_t select_i
         if (is_role_reply && check_role(replies[i]) < 0)
             return jobq__error_code();
     }
-    if (!check_server)
-        return 0;
-    replies += select_index;
-    if (!store->cluster) {
-        if (replies[SCHEMA_REPLY]->type == RDS_ERROR)
-            return jobq__redis_reply_error(store, replies[SCHEMA_REPLY]);
-        store->schema = jobq__redis_parse_schema(replies[SCHEMA_REPLY]);
-    }
-    return jobq__redis_check_server(store, replies[INFO_REPLY], replies[TIME_REPLY]);
+    return check_server ? read_server_info(store, &replies[select_index]) : 0;
 }
 
-/* Finds the server that has `key`, which matters only on a Cluster. For a Unix socket, the port is
- * 0 and the host is the absolute path. */
+/* Reads the address of a single server from the DSN. For a Unix socket, the port is 0 and the host
+ * is the absolute path. */
+static int read_dsn_address(const jobq_driver_config *config, rds_address *out)
+{
+    const char *host;
+    bool needs_slash = false;
+
+    if (is_unix_socket(config)) {
+        host = config->path.p;
+        needs_slash = host[0] != '/';
+        out->port = 0;
+    } else {
+        host = config->host.n ? config->host.p : "127.0.0.1";
+        out->port = config->port ? config->port : RDS_DEFAULT_PORT;
+    }
+    if (strlen(host) >= sizeof(out->host) - 1)
+        return jobq__redis_config_error("the host name is too long (allowed: 254 bytes)");
+    snprintf(out->host, sizeof(out->host), "%s%s", needs_slash ? "/" : "", host);
+    return 0;
+}
+
+/* Finds the server to connect to. On a Cluster, that is the node that has `key`. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
 {
-    const jobq_driver_config *config = store->config;
-    const char *path = config->path.p, *host = config->host.n ? config->host.p : "127.0.0.1";
-
     if (store->cluster)
         return jobq__redis_cluster_address(store, key, out);
     if (store->sentinel) {
         *out = store->master;
         return 0;
     }
-    out->port = config->port ? config->port : RDS_DEFAULT_PORT;
-    if (strcmp(config->scheme, "redis+unix") == 0) {
-        out->port = 0;
-        host = path;
-    }
-    if (strlen(host) >= sizeof(out->host) - 1)
-        return jobq__redis_config_error("the host name is too long (allowed: 254 bytes)");
-    snprintf(out->host, sizeof(out->host), "%s%s", out->port == 0 && *path != '/' ? "/" : "", host);
-    return 0;
+    return read_dsn_address(store->config, out);
 }
 
+/* Starts to connect, without blocking. The caller waits for the replies with
+ * jobq__redis_request_wait(), and then checks them with jobq__redis_handshake_finish(). */
 int jobq__redis_handshake_start(rds_store *store, rds_conn *conn, const rds_address *address,
                                 rds_handshake *handshake)
 {
@@ -298,12 +320,12 @@ int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms)
 {
     rds_handshake handshake = {.check_server = check_server};
-    size_t index;
+    size_t unused_index;
     int rc = jobq__redis_handshake_start(store, conn, address, &handshake);
 
     jobq__arena_reset(&conn->arena);
-    rc = rc ? rc : jobq__redis_request_wait(&conn, 1, deadline_ms, &index);
-    if (jobq__redis_has_request(conn))
+    rc = rc ? rc : jobq__redis_request_wait(&conn, 1, deadline_ms, &unused_index);
+    if (jobq__redis_has_request(conn)) /* the handshake is still unfinished at the deadline */
         return jobq__redis_request_time_out(conn);
     return rc ? rc : jobq__redis_handshake_finish(store, conn, &handshake);
 }
@@ -350,7 +372,7 @@ int jobq__redis_confirm_master(rds_store *store)
     if (!store->sentinel || store->conn.fd < 0)
         return 0;
     follow_sentinels(store, jobq__redis_connect_deadline(store));
-    if (store->conn.fd >= 0)
+    if (store->conn.fd >= 0) /* follow_sentinels() disconnects if the master has changed */
         return 0;
     return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", 0,
                                   "redis: the sentinels replaced the master during the call, so "

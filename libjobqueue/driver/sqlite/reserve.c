@@ -4,9 +4,10 @@
  * jobqueue_rescued for jobs recovered from workers whose lease expired. It always takes a prefix of
  * each table, so one INSERT and one DELETE move that table's entries to jobqueue_reserved.
  *
- * This runs in the worker's main transaction, the exchange (exchange.c). The worker asks for at
- * most `want` jobs and `want_bytes` of payload (no byte limit if 0). Rescued jobs have their own
- * table because a worker limits how many of them it takes at once.
+ * A jobq_exchange is a worker's request to acknowledge finished jobs and fetch new ones, in one
+ * transaction (exchange.c). This file does the fetching. The worker asks for at most `want` jobs
+ * and `want_bytes` of payload (no byte limit if 0). Only `want_rescued` of the jobs may be rescued
+ * ones, which is why those have their own table.
  */
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -69,12 +70,12 @@ static int advance_scan(index_scan *scan)
     return rc < 0 ? rc : 0;
 }
 
-static int open_scan(sqlite_store *store, index_scan *scan, int64_t queue, size_t limit)
+static int open_scan(sqlite_store *store, index_scan *scan, int64_t queue_id, size_t limit)
 {
     if (limit == 0)
         return 0;
     scan->rows = jobq__sqlite_query(store, scan->is_rescued ? SQL_SELECT_RESCUED : SQL_SELECT_READY,
-                                    ARGS(INTEGER(queue), INTEGER((int64_t)limit)));
+                                    ARGS(INTEGER(queue_id), INTEGER((int64_t)limit)));
     return advance_scan(scan);
 }
 
@@ -99,45 +100,62 @@ static int64_t read_clamped_counter(const jobq__sql_rows *rows, int column)
     return jobq__max(0, jobq__min(value, SQL_MAX_COUNTER));
 }
 
-/* Adds the scan's current job to the worker's output, and advances the scan. */
-static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue)
+static void read_counters(sqlite3_stmt *stmt, jobq_record *job)
 {
-    sqlite3_stmt *stmt = scan->rows.stmt;
-    /* Presents the current row to jobq__sql_read_counters, with each value clamped. */
-    const sqlite_rows clamped_row = {.base.integer = read_clamped_counter, .stmt = stmt};
-    jobq_batch *out = state->exchange->out;
-    jobq_record *job = jobq_batch_add(out);
+    /* All SQL drivers share jobq__sql_read_counters(), which gets each value from a callback. */
+    const sqlite_rows row = {.base.integer = read_clamped_counter, .stmt = stmt};
 
-    if (!job || !jobq__sqlite_copy(stmt, COLUMN_ID, out, &job->id) ||
+    jobq__sql_read_counters(&row.base, COLUMN_COUNTERS, job);
+}
+
+/* Copies the current row, except for its sort key, to `job`. The strings are allocated in `out`.
+ * Returns false if out of memory. */
+static bool read_job(sqlite3_stmt *stmt, jobq_batch *out, jobq_record *job)
+{
+    if (!jobq__sqlite_copy(stmt, COLUMN_ID, out, &job->id) ||
         !jobq__sqlite_copy(stmt, COLUMN_NAME, out, &job->name) ||
         !jobq__sqlite_copy(stmt, COLUMN_UNIQUE_KEY, out, &job->unique) ||
         !jobq__sqlite_copy(stmt, COLUMN_GROUP, out, &job->group) ||
         !jobq__sqlite_copy(stmt, COLUMN_HEADER, out, &job->header) ||
         !jobq__sqlite_copy(stmt, COLUMN_BODY, out, &job->body))
-        return jobq__error_nomem();
+        return false;
 
-    scan->last = (jobq__sql_sort_key){.rank = sqlite3_column_int64(stmt, COLUMN_RANK),
-                                      .time = sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
-                                      .seq = sqlite3_column_int64(stmt, COLUMN_SEQ)};
-    job->queue = queue;
-    job->state = JOBQ_RESERVED;
-    job->priority = jobq__sql_priority(scan->last.rank);
-    job->available_at_ms = scan->last.time;
     job->version = sqlite3_column_int(stmt, COLUMN_VERSION);
-    job->was_rescued = scan->is_rescued;
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
     job->admission = (uint8_t)sqlite3_column_int(stmt, COLUMN_ADMISSION);
     job->journaled = sqlite3_column_int(stmt, COLUMN_JOURNALED);
     job->tracked = sqlite3_column_int(stmt, COLUMN_TRACKED);
     job->dedup_ms = sqlite3_column_int64(stmt, COLUMN_DEDUP_MS);
-    jobq__sql_read_counters(&clamped_row.base, COLUMN_COUNTERS, job);
-    /* The fence is a delivery count that is never reset. The worker needs to know about attachments
-     * (stored data such as intermediate results) only if the job has been delivered before. */
+    read_counters(stmt, job);
+    /* has_attachments tells the worker that an earlier run may have saved intermediate results.
+     * `fence` counts all earlier deliveries, so at 0 there has been no such run. */
     job->has_attachments = job->fence > 0 && sqlite3_column_int(stmt, COLUMN_HAS_ATTACHMENTS);
-    /* Add this delivery. The stored values are incremented only when the reservation ends. */
+    return true;
+}
+
+/* Adds the scan's current job to the worker's output, and advances the scan. */
+static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue_name)
+{
+    sqlite3_stmt *stmt = scan->rows.stmt;
+    jobq_batch *out = state->exchange->out;
+    jobq_record *job = jobq_batch_add(out);
+
+    if (!job || !read_job(stmt, out, job))
+        return jobq__error_nomem();
+
+    scan->last = (jobq__sql_sort_key){.rank = sqlite3_column_int64(stmt, COLUMN_RANK),
+                                      .time = sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
+                                      .seq = sqlite3_column_int64(stmt, COLUMN_SEQ)};
+    job->queue = queue_name;
+    job->priority = jobq__sql_priority(scan->last.rank);
+    job->available_at_ms = scan->last.time;
+    job->was_rescued = scan->is_rescued;
+
+    job->state = JOBQ_RESERVED;
+    job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
+    /* Count this delivery. The stored values are incremented only when the reservation ends. */
     job->counters.deliveries++;
     job->fence++;
-    job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
 
     scan->taken++;
     state->count++;
@@ -147,7 +165,7 @@ static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue)
 }
 
 /* Moves the entries that were taken from the scan's table to jobqueue_reserved. */
-static int move_entries(fetch_state *state, const index_scan *scan, int64_t queue)
+static int move_entries(fetch_state *state, const index_scan *scan, int64_t queue_id)
 {
     sqlite_store *store = state->store;
     sqlite_args args;
@@ -161,7 +179,7 @@ static int move_entries(fetch_state *state, const index_scan *scan, int64_t queu
     if (rc < 0)
         return rc;
 
-    args = ARGS(INTEGER(queue), INTEGER(scan->last.rank), INTEGER(scan->last.time),
+    args = ARGS(INTEGER(queue_id), INTEGER(scan->last.rank), INTEGER(scan->last.time),
                 INTEGER(scan->last.seq), INTEGER(state->worker->key), INTEGER(state->nonce));
     rc = jobq__sqlite_execute(store, scan->is_rescued ? SQL_RESERVE_RESCUED : SQL_RESERVE_READY,
                               args);
@@ -176,26 +194,29 @@ static int reserve_from_queue(fetch_state *state, jobq_slice name)
     const size_t limit = state->exchange->want - state->count;
     const size_t rescued_limit = state->exchange->want_rescued - state->rescued_count;
     index_scan ready = {.is_rescued = false}, rescued = {.is_rescued = true};
-    int64_t queue;
-    int rc = jobq__sqlite_queue_id(state->store, name, /* create */ false, &queue);
+    jobq_slice name_copy; /* lives as long as the jobs that refer to it */
+    int64_t queue_id;
+    int rc = jobq__sqlite_queue_id(state->store, name, /* create */ false, &queue_id);
 
-    if (rc < 0 || queue == 0)
+    if (rc < 0 || queue_id == 0) /* 0: the queue does not exist */
         return rc;
-    name = jobq_batch_copy(state->exchange->out, name.p, name.n);
-    if (!name.p)
+    name_copy = jobq_batch_copy(state->exchange->out, name.p, name.n);
+    if (!name_copy.p)
         return jobq__error_nomem();
-    rc = open_scan(state->store, &rescued, queue, rescued_limit < limit ? rescued_limit : limit);
-    rc = rc ? rc : open_scan(state->store, &ready, queue, limit);
+
+    rc = open_scan(state->store, &rescued, queue_id, rescued_limit < limit ? rescued_limit : limit);
+    rc = rc ? rc : open_scan(state->store, &ready, queue_id, limit);
     while (rc == 0 && (ready.has_row || rescued.has_row) && wants_more(state)) {
         const bool use_rescued =
             rescued.has_row && (!ready.has_row || sorts_before(&rescued, &ready));
 
-        rc = take_job(state, use_rescued ? &rescued : &ready, name);
+        rc = take_job(state, use_rescued ? &rescued : &ready, name_copy);
     }
     rc = jobq__sqlite_end_query(&ready.rows, rc);
     rc = jobq__sqlite_end_query(&rescued.rows, rc);
-    rc = rc ? rc : move_entries(state, &ready, queue);
-    return rc ? rc : move_entries(state, &rescued, queue);
+
+    rc = rc ? rc : move_entries(state, &ready, queue_id);
+    return rc ? rc : move_entries(state, &rescued, queue_id);
 }
 
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker)
@@ -208,6 +229,7 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
         rc = reserve_from_queue(&state, exchange->queues[i]);
+    /* The reply also tells the worker which queues have background work due, such as a schedule. */
     return rc ? rc : jobq__sqlite_read_queue_statuses(store, exchange, state.count);
 }
 
@@ -220,11 +242,12 @@ int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *que
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count && rc == 0; i++) {
-        int64_t queue = 0;
+        int64_t queue_id = 0;
 
-        rc = jobq__sqlite_queue_id(store, queues[i], /* create */ false, &queue);
-        rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_RESCUED, ARGS(INTEGER(queue)));
-        rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_READY, ARGS(INTEGER(queue)));
+        rc = jobq__sqlite_queue_id(store, queues[i], /* create */ false, &queue_id);
+        rc = rc ? rc
+                : jobq__sqlite_execute(store, SQL_DELETE_STALE_RESCUED, ARGS(INTEGER(queue_id)));
+        rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_READY, ARGS(INTEGER(queue_id)));
     }
     return jobq__sqlite_end_transaction(store, rc);
 }

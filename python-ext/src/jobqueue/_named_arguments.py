@@ -46,14 +46,16 @@ def named_arguments(
 ) -> dict[str, Any]:
     """Returns the arguments of a call that are scalars or lists of scalars, by name.
 
-    Such values directly inside a dict follow as "parameter.key".
+    The items of a dict argument are named "parameter.key". They come last, so they are the first to
+    be left out if there are more than _MAX_ARGUMENTS.
     """
     arguments: dict[str, Any] = {}
     candidates = [*zip(names, args, strict=False), *kwargs.items()]
-    for name, value in candidates:  # the list grows
-        if (copy := _plain_copy(value)) is _OMITTED:
+    for name, value in candidates:
+        copy = _plain_copy(value)
+        if copy is _OMITTED:
             if type(value) is dict:
-                candidates += _entries(name, value)
+                candidates += _dict_items(name, value)  # this loop visits them later
         elif type(name) is str and name.isprintable():
             arguments[name] = copy
             if len(arguments) == _MAX_ARGUMENTS:
@@ -66,17 +68,7 @@ def apply_edits(
 ) -> tuple[list[Any], dict[str, Any]]:
     """Returns the call with the new values of "$edits". Raises ValueError if one does not fit."""
     args, kwargs = deepcopy(args), deepcopy(kwargs)
-
-    # Maps the name of each argument to the list or dict that holds it, and its index or key there.
-    # A producer that lacks the task has named the arguments by their positions.
-    places: dict[str, tuple[Any, Any]] = {
-        name: (args, i) for each in (POSITIONS, names) for i, name in enumerate(each[: len(args)])
-    }
-    places |= {name: (kwargs, name) for name in kwargs}
-    for name, (holder, key) in list(places.items()):
-        if type(holder[key]) is dict:
-            places |= {f"{name}.{inner}": (holder[key], inner) for inner in holder[key]}
-
+    places = _locate_arguments(names, args, kwargs)
     for name, value in edits.items():
         if name not in places:
             raise ValueError(f'the task no longer has the edited argument "{name}"')
@@ -88,18 +80,38 @@ def apply_edits(
     return args, kwargs
 
 
+def _locate_arguments(
+    names: Sequence[str], args: list[Any], kwargs: dict[str, Any]
+) -> dict[str, tuple[Any, Any]]:
+    """Maps each argument's name to the list or dict that holds it, and its index or key there."""
+    places: dict[str, tuple[Any, Any]] = {}
+    # A producer that sends a task by name, as with Celery's send_task(), may not know the names of
+    # its parameters. An edit of the first argument can therefore be called "0" as well as "user".
+    places |= {position: (args, i) for i, position in enumerate(POSITIONS[: len(args)])}
+    places |= {name: (args, i) for i, name in enumerate(names[: len(args)])}
+    places |= {name: (kwargs, name) for name in kwargs}
+
+    for name, (holder, key) in list(places.items()):
+        argument = holder[key]
+        if type(argument) is dict:
+            places |= {f"{name}.{inner}": (argument, inner) for inner in argument}
+    return places
+
+
 def _restore_type(value: Any, old: Any) -> Any:
     """Gives an edited value the type of the `old` one, such as a UUID that was shown as text."""
     if type(value) is list and type(old) is list and old:
+        # Elements that the operator has appended get the type of the last old element.
         return [_restore_type(each, old[min(i, len(old) - 1)]) for i, each in enumerate(value)]
-    if type(value) is not str or type(_plain_copy(old)) is not str:
-        return value
-    return old.fromisoformat(value) if isinstance(old, (date, time)) else type(old)(value)
+    if type(value) is str and type(_plain_copy(old)) is str:
+        return old.fromisoformat(value) if isinstance(old, (date, time)) else type(old)(value)
+    return value
 
 
-def _entries(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:
+def _dict_items(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:
     """Returns the items of a dict argument as ("name.key", value), without nested dicts."""
-    if is_celery_signature(value):  # the arguments of another task, which may be hidden
+    # A signature holds the arguments of another task, and that task may hide them from operators.
+    if is_celery_signature(value):
         return []
     return [
         (f"{name}.{key}", entry)
@@ -115,14 +127,15 @@ def is_celery_signature(value: dict[Any, Any]) -> bool:
 def _plain_copy(value: Any, is_element: bool = False) -> Any:
     """Returns the value as operators see it, or _OMITTED.
 
-    It compares exact types where a subclass, such as Secret, may be serialized in its own way.
+    Subclasses of str, int and the like are omitted, except for enums. A subclass such as Secret may
+    be serialized in its own way, which a plain copy would bypass.
     """
     kind = type(value)
-    if kind is int:
+    if kind is int:  # beyond 64 bits, it is shown as text
         return value if -(2**63) <= value < 2**63 else _plain_copy(Decimal(value))
     if kind is str:
         if len(value) > _MAX_CHARACTERS:
-            # The ellipsis keeps the text over the limit, so no filter takes it for a whole value.
+            # Without the ellipsis, a search for exactly these first characters would match the job.
             value = value[:_MAX_CHARACTERS] + "…"
         # A payload cannot have lone surrogates, which Python uses for undecodable file names.
         return value if value.isascii() else value.encode(errors="backslashreplace").decode()

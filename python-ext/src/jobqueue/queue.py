@@ -6,6 +6,7 @@ adds listeners, waiting, bulk pushes, schedules, flows and the asyncio variants.
 
 The store is the database that holds the jobs. A flow is a chain, batch or graph of jobs, which are
 its members. A handle is a Queue object of the C extension, with one connection to the store.
+Private methods that are not defined here, such as _administer() and _push_chunk(), are in C.
 """
 from __future__ import annotations
 
@@ -53,6 +54,9 @@ Member = Union[Message, str, _TaskWithoutArguments]  # a job or callback of a fl
 
 _CHAIN, _BATCH, _GRAPH = range(3)  # jobq_flow_kind
 _MAX_IDLE_HANDLES = 4  # spare connections (native Queue objects) kept for the next wait()
+# A Ctrl-C that arrives just before a blocking call into C does not interrupt that call. wait()
+# therefore returns to Python this often.
+_MAX_BLOCK_SECONDS = 1.0
 _MEMORY_POLL_SECONDS = 0.01  # the memory store has no notifications
 _MIN_POLL_SECONDS, _MAX_POLL_SECONDS = 0.01, 1.0  # between two checks by await_()
 _LAST_CHECK_SECONDS = 1.0  # how long after its timeout await_() still accepts the store's reply
@@ -62,7 +66,7 @@ def _deadline(timeout: Seconds) -> float:
     seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
     if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
         raise TypeError(f"timeout: expected a number of seconds, got {type(timeout).__name__}")
-    if not seconds >= 0:
+    if not seconds >= 0:  # also rejects NaN
         raise ValueError("timeout must be a number of seconds, 0 or more")
     return time.monotonic() + seconds
 
@@ -101,7 +105,7 @@ def _members(jobs: Iterable[Member]) -> Iterable[Member]:
 
 
 def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
-    """Returns (job, key, keys of its dependencies). The last come from its option `after`."""
+    """Returns (job, key, keys of its dependencies). Removes the option `after` from the job."""
     job = job.message() if hasattr(job, "message") else job
     if not (isinstance(job, tuple) and len(job) == 3 and isinstance(job[2], dict)):
         return job, key, []
@@ -133,6 +137,18 @@ class _Flow(NamedTuple):
 
         callbacks = tuple(None if job is None else apply(job) for job in self.callbacks)
         return self._replace(members=map(apply_to_member, self.members), callbacks=callbacks)
+
+
+def _scheduled_message(job: str | Message, payload: Any) -> tuple[Any, Any, Any]:
+    """Returns (name, payload, push options) for the job that was passed to schedule()."""
+    if not isinstance(job, tuple):
+        return job, payload, {}
+    parts: list[Any] = list(job)
+    if not 1 <= len(parts) <= 3 or payload is not None:
+        raise TypeError("schedule(): expected a job name and a payload, or task.message(...)")
+    job_payload = parts[1] if len(parts) > 1 else None
+    push_options = parts[2] if len(parts) > 2 else {}
+    return parts[0], job_payload, push_options
 
 
 def _release(job: _core.Job | None) -> None:
@@ -251,11 +267,12 @@ class Queue(AdminMethods):
             job, error = reserved
             if error is None:
                 return job
-            if not isinstance(error, PayloadError):  # it is redelivered when its lease expires
-                raise error
+            if not isinstance(error, PayloadError):
+                raise error  # the job is delivered again when its lease expires
             # The payload cannot be decoded, so this job fails permanently and the next is tried.
             record_error(job, error)
-            with suppress(QueueError):  # the job's next owner then marks it as dead
+            # If the failure cannot be stored, whoever reserves the job next will fail it instead.
+            with suppress(QueueError):
                 job._set_outcome(_core.OUTCOME_UNDECODABLE, None, None)
         return None
 
@@ -300,22 +317,20 @@ class Queue(AdminMethods):
         JobDead unless all of them are done.
         """
         deadline = _deadline(timeout)
-        seconds = deadline - time.monotonic()
+        timeout_seconds = deadline - time.monotonic()
         with self._separate_handle() as handle:
-            # A blocking wait on the memory store's only handle would lock out other threads.
+            # The memory store has only one handle. Blocking on it would lock out other threads.
             must_poll = handle is self
-            # A Unix signal that arrives just before the native call does not interrupt it, so wait
-            # for at most a second at a time.
             while True:
                 remaining = max(0.0, deadline - time.monotonic())
-                interval = _MEMORY_POLL_SECONDS if must_poll else min(remaining, 1.0)
+                block_seconds = 0 if must_poll else min(remaining, _MAX_BLOCK_SECONDS)
                 try:
-                    return handle._administer("wait", id, 0 if must_poll else interval)
+                    return handle._administer("wait", id, block_seconds)
                 except WaitTimeout as error:
                     if remaining == 0:  # only the check at the deadline is final
-                        raise _wait_timeout(error.id, seconds) from None
+                        raise _wait_timeout(error.id, timeout_seconds) from None
                 if must_poll:
-                    time.sleep(interval)
+                    time.sleep(_MEMORY_POLL_SECONDS)
 
     @contextmanager
     def _separate_handle(self) -> Iterator[_core.Queue]:
@@ -343,7 +358,8 @@ class Queue(AdminMethods):
         started = time.monotonic()
         with suppress(TimeoutError):
             async with asyncio.timeout(deadline - started + _LAST_CHECK_SECONDS):
-                # The first check does not queue behind the polls of other waits.
+                # Check once in the thread for ordinary calls. The thread "waits" may have many
+                # polls queued, which would delay the result of a job that has already finished.
                 with suppress(WaitTimeout):
                     check = functools.partial(self._administer, "wait", id, 0)
                     return await self._thread("calls").call(check)
@@ -412,14 +428,10 @@ class Queue(AdminMethods):
         An existing schedule stays paused if it was, and keeps its next run unless cron, every or
         timezone has changed. Returns False if it already had this definition.
         """
-        parts: tuple[Any, ...] = job if isinstance(job, tuple) else (job, payload)
-        if not 1 <= len(parts) <= 3 or (parts is job and payload is not None):
-            raise TypeError("schedule(): expected a job name and a payload, or task.message(...)")
-        # A missing payload is None, and missing options are {}.
-        job_name, payload, push_options = parts + (None, {})[len(parts) - 1 :]
+        job_name, job_payload, push_options = _scheduled_message(job, payload)
         if "context" in options:
             push_options = {**push_options, "context": options.pop("context")}
-        return self._schedule(name, (job_name, payload, push_options), options)
+        return self._schedule(name, (job_name, job_payload, push_options), options)
 
     @staticmethod
     def preview_schedule(
@@ -527,7 +539,9 @@ class Queue(AdminMethods):
         A signal that repeats the name and `key` of an earlier one for this job is ignored.
         """
         if type(value).__module__ != "builtins":
-            value = Conversion(f'signal "{name}"', "value", type(value), Scope(Queue)).encode(value)
+            # Convert the object to plain data, like a task's argument annotated with its class.
+            conversion = Conversion(f'signal "{name}"', "value", type(value), Scope(Queue))
+            value = conversion.encode(value)
         return self._signal(id, name, value, key)
 
     # ---- asyncio -----------------------------------------------------------------------------

@@ -5,8 +5,15 @@
  * command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not executed, so it is resent. Other
  * failures are returned to the caller.
  *
- * Connecting and loading the slot table are "requests" (rds_request in conn.h), which run on
- * several nodes at once, so that one unresponsive node does not hold up the client.
+ * A round trip (jobq__redis_cluster_round_trip) repeats three steps until every reply is final:
+ *
+ * 1. connect_nodes() chooses the node of each command, and connects to those nodes.
+ * 2. send_and_receive() sends each node its commands, and reads the replies.
+ * 3. collect_replies() finds the commands that must be resent.
+ *
+ * In this file, a "request" is never one of the caller's commands. It is a non-blocking attempt to
+ * connect to a node, to load the slot table from it, or both. Requests run on several nodes at
+ * once, so that one unresponsive node does not hold up the client.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -29,7 +36,8 @@ typedef struct {
     bool awaits_slot_table; /* its request ends with CLUSTER SLOTS */
     bool is_master;         /* owns at least one slot */
     bool needs_scripts;     /* load the scripts before the next command */
-    size_t reply_count;     /* expected in this round trip; 0 = the node is not needed for it */
+    bool has_commands;      /* a pending command is assigned to it */
+    size_t reply_count;     /* replies that send_and_receive() expects from it */
     rds_reply **replies;
 } cluster_node;
 
@@ -42,10 +50,10 @@ struct rds_cluster {
 };
 
 typedef struct {
-    size_t command;           /* index in the pipeline */
+    size_t command_index;     /* index in the pipeline */
     cluster_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
-    cluster_node *sent_to;
-    size_t reply_index; /* index into that node's replies */
+    cluster_node *node;       /* where this attempt sends the command */
+    size_t reply_index;       /* index into that node's replies */
 } pending_command;
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
@@ -92,13 +100,10 @@ static int connect_node(rds_store *store, cluster_node *node)
     return jobq__redis_handshake_start(store, &node->conn, &node->address, &node->handshake);
 }
 
-/* Returns a node that has a request, or NULL. `only_needed` ignores the nodes that have no command
- * in this round trip. */
-static cluster_node *find_node_with_request(const rds_cluster *cluster, bool only_needed)
+static cluster_node *find_node_with_request(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)
-        if (jobq__redis_has_request(&cluster->nodes[i]->conn) &&
-            (!only_needed || cluster->nodes[i]->reply_count))
+        if (jobq__redis_has_request(&cluster->nodes[i]->conn))
             return cluster->nodes[i];
     return NULL;
 }
@@ -245,7 +250,7 @@ static int finish_request(rds_store *store, cluster_node *node)
     rc = read_slot_table(store, node, request->replies[request->reply_count - 1]);
     if (rc < 0)
         jobq__redis_close_conn(&node->conn);
-    else
+    else /* this node responds, so ask it first next time */
         store->cluster->next_to_query = node_index(store->cluster, node);
     return rc;
 }
@@ -283,17 +288,21 @@ static int load_slot_table(rds_store *store, int64_t deadline_ms)
     rds_cluster *cluster = store->cluster;
     int rc = 0;
 
-    for (size_t i = 0; !cluster->has_slot_table && rc != JOBQ_ECONF && rc != JOBQ_ENOMEM; i++) {
-        cluster_node *node = find_node_with_request(cluster, /* only_needed */ false);
+    for (size_t attempt = 0; !cluster->has_slot_table; attempt++) {
+        const bool has_asked_all = attempt >= cluster->count;
+        cluster_node *awaited = find_node_with_request(cluster);
+        cluster_node *ended;
 
-        if (node && jobq__clock_mono_ms() >= deadline_ms) {
-            rc = jobq__redis_request_time_out(&node->conn);
+        if (awaited && jobq__clock_mono_ms() >= deadline_ms) {
+            rc = jobq__redis_request_time_out(&awaited->conn);
             break;
         }
-        if (!node && i >= cluster->count)
+        if (has_asked_all && !awaited)
             break; /* every node has failed */
-        rc = i < cluster->count ? query_next_node(store) : 0;
-        rc = rc ? rc : await_node(store, next_query_time(deadline_ms), &node);
+        rc = has_asked_all ? 0 : query_next_node(store);
+        rc = rc ? rc : await_node(store, next_query_time(deadline_ms), &ended);
+        if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
+            break;
     }
     abandon_requests(cluster);
     return rc;
@@ -391,7 +400,7 @@ static bool prepare_retry(rds_store *store, pending_command *entry, const rds_re
 
     entry->ask_target = NULL;
     if (jobq__redis_is_error(reply, "NOSCRIPT")) {
-        entry->sent_to->needs_scripts = true;
+        entry->node->needs_scripts = true;
         return true;
     }
     if (jobq__redis_is_error(reply, "TRYAGAIN"))
@@ -399,7 +408,7 @@ static bool prepare_retry(rds_store *store, pending_command *entry, const rds_re
     if (!is_redirect(reply))
         return false;
 
-    target = read_redirect(cluster, entry->sent_to, reply, &slot);
+    target = read_redirect(cluster, entry->node, reply, &slot);
     if (!target)
         return false;
     if (jobq__redis_is_error(reply, "ASK "))
@@ -440,24 +449,26 @@ static bool is_wait(jobq_slice command)
 }
 
 /* Chooses the node of each command, and starts to connect to it if necessary. */
-static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
+static int assign_and_start_connecting(rds_store *store, pending_command *pending, size_t n)
 {
     int rc = 0;
 
     for (size_t i = 0; i < store->cluster->count; i++)
-        store->cluster->nodes[i]->reply_count = 0;
+        store->cluster->nodes[i]->has_commands = false;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        jobq_slice command = encoded_command(&store->conn, pending[i].command);
+        jobq_slice command = encoded_command(&store->conn, pending[i].command_index);
         jobq_slice key = jobq__redis_key_of(command.p, command.n);
         cluster_node *target = pending[i].ask_target ? pending[i].ask_target : owner_of(store, key);
 
         if (i > 0 && is_wait(command))
-            target = pending[i - 1].sent_to;
-        pending[i].sent_to = target;
+            target = pending[i - 1].node;
+        pending[i].node = target;
         if (!target)
             return unassigned_slot_error(store, key);
-        if (target->reply_count++ == 0)
+        if (!target->has_commands) {
+            target->has_commands = true;
             rc = connect_node(store, target);
+        }
     }
     return rc;
 }
@@ -466,9 +477,18 @@ static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
 static bool is_needed_node_connecting(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)
-        if (cluster->nodes[i]->reply_count && cluster->nodes[i]->is_connecting)
+        if (cluster->nodes[i]->has_commands && cluster->nodes[i]->is_connecting)
             return true;
     return false;
+}
+
+/* Returns a node whose commands cannot be sent until its request has ended, or NULL. */
+static cluster_node *find_unready_node(const rds_cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->count; i++)
+        if (cluster->nodes[i]->has_commands && jobq__redis_has_request(&cluster->nodes[i]->conn))
+            return cluster->nodes[i];
+    return NULL;
 }
 
 /* Assigns the commands to nodes and waits until all of those are connected. Nothing is sent before
@@ -476,29 +496,29 @@ static bool is_needed_node_connecting(const rds_cluster *cluster)
  *
  * A node that does not respond may have been replaced in a failover. Other nodes are therefore
  * asked for a new slot table during the wait, and the commands are then assigned again. */
-static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
+static int connect_nodes(rds_store *store, pending_command *pending, size_t n,
+                         bool is_first_attempt)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
     int64_t query_at_ms = next_query_time(deadline_ms);
-    int rc = assign_nodes(store, pending, n);
+    int rc = assign_and_start_connecting(store, pending, n);
 
     while (rc == 0) {
-        cluster_node *awaited = find_node_with_request(store->cluster, /* only_needed */ true),
-                     *ended;
+        cluster_node *awaited = find_unready_node(store->cluster);
+        cluster_node *ended;
 
         if (!awaited)
             break;
         rc = await_node(store, query_at_ms, &ended);
         if (ended) {
             /* The failure of a node that was only asked for the slot table is ignored. */
-            if (rc == 0 || !ended->reply_count)
-                rc = assign_nodes(store, pending, n);
+            if (rc == 0 || !ended->has_commands)
+                rc = assign_and_start_connecting(store, pending, n);
         } else if (query_at_ms == deadline_ms) {
             rc = jobq__redis_request_time_out(&awaited->conn);
         } else {
-            const bool is_first_attempt = store->conn.out_sent == 0;
-
-            /* A query frees the replies of its node, which a later attempt must keep. */
+            /* Querying a node frees its earlier replies. After the first attempt, those include
+             * the replies to the commands that succeeded, which the caller has yet to read. */
             if (is_first_attempt && is_needed_node_connecting(store->cluster))
                 query_next_node(store);
             query_at_ms = next_query_time(deadline_ms);
@@ -510,8 +530,8 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
 
 static void pipeline_on_node(rds_store *store, pending_command *entry)
 {
-    const jobq_slice command = encoded_command(&store->conn, entry->command);
-    cluster_node *target = entry->sent_to;
+    const jobq_slice command = encoded_command(&store->conn, entry->command_index);
+    cluster_node *target = entry->node;
 
     if (target->needs_scripts) {
         jobq__redis_add_script_loads(&target->conn);
@@ -557,7 +577,8 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
     }
     for (size_t i = 0; i < n; i++)
         pipeline_on_node(store, &pending[i]);
-    /* This tells the caller that, after a failure, the commands may have been executed. */
+    /* Mark the caller's pipeline as sent. If a node fails from here on, call.c then knows that the
+     * commands may have been executed. */
     store->conn.out_sent = store->conn.out.n;
     for (size_t i = 0; i < cluster->count && rc == 0; i++)
         if (cluster->nodes[i]->reply_count)
@@ -575,8 +596,8 @@ static size_t collect_replies(rds_store *store, pending_command *pending, size_t
     for (size_t i = 0; i < n; i++) {
         pending_command entry = pending[i];
 
-        replies[entry.command] = entry.sent_to->replies[entry.reply_index];
-        if (prepare_retry(store, &entry, replies[entry.command]))
+        replies[entry.command_index] = entry.node->replies[entry.reply_index];
+        if (prepare_retry(store, &entry, replies[entry.command_index]))
             pending[retry_count++] = entry;
     }
     return retry_count;
@@ -588,6 +609,7 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
     rds_cluster *cluster = store->cluster;
     int64_t deadline = 0;
     pending_command *pending = RDS_NEW_ARRAY(store, pending_command, n);
+    size_t pending_count = n;
     int rc = 0;
 
     if (!pending || store->conn.out.failed)
@@ -596,18 +618,18 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
     for (size_t i = 0; i < cluster->count; i++)
         jobq__arena_reset(&cluster->nodes[i]->conn.arena);
     for (size_t i = 0; i < n; i++)
-        pending[i] = (pending_command){.command = i};
-    for (int attempt = 0; n > 0; attempt++) {
-        rc = connect_nodes(store, pending, n);
+        pending[i] = (pending_command){.command_index = i};
+    for (int attempt = 0; pending_count > 0; attempt++) {
+        rc = connect_nodes(store, pending, pending_count, /* is_first_attempt */ attempt == 0);
         if (attempt == 0) /* the time for connecting is not part of read_timeout */
             deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
-        rc = rc ? rc : send_and_receive(store, pending, n, deadline);
+        rc = rc ? rc : send_and_receive(store, pending, pending_count, deadline);
         if (rc < 0)
             return rc;
-        n = collect_replies(store, pending, n, replies);
-        if (n > 0 && jobq__clock_mono_ms() >= deadline)
+        pending_count = collect_replies(store, pending, pending_count, replies);
+        if (pending_count > 0 && jobq__clock_mono_ms() >= deadline)
             return 0; /* the last error replies are final */
-        if (n > 0 && attempt >= IMMEDIATE_RETRIES)
+        if (pending_count > 0 && attempt >= IMMEDIATE_RETRIES)
             poll(NULL, 0, RETRY_DELAY_MS);
     }
     return rc;

@@ -3,6 +3,10 @@
 -- Stores one job exactly as another store has returned it, in any state except reserved. restore.c
 -- calls this when a store is copied. Ids, unique keys and the capacity are not checked.
 --
+-- A ready job becomes an entry of a Redis stream. Any other job becomes a record in the hash :jobs.
+-- A job is "blocked" while it waits for the concurrency or rate limits of its group, such as a
+-- customer. Its attachments are values stored with it, such as saved step results and signals.
+--
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
 --   ARGV[1..2]  state and priority
 --   ARGV[3..4]  reason and time of death
@@ -19,13 +23,6 @@
 --   ARGV[15..]  the history entries, and then the key and the value of each attachment
 --
 -- Returns 0.
---
--- Terms:
---   group        a name, such as a customer, that jobs share for concurrency and rate limits
---   blocked      waiting until the limits of the job's group let it run
---   admission    flags that a job gets when those limits let it run (it is then admitted)
---   successor    a job that waits for another job to release its unique key
---   attachments  values stored with a job, such as saved step results and signals
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -44,13 +41,17 @@ local queue, state, priority = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 local reason, died_at, keep_until = tonumber(ARGV[3]), tonumber(ARGV[4]), tonumber(ARGV[5])
 local unique_role, goes_first, is_rescued = tonumber(ARGV[6]), ARGV[7] == '1', ARGV[8] == '1'
 local first_attachment_arg = FIRST_HISTORY_ARG + tonumber(ARGV[9])
-local job, encoded_meta, last_error, result, awaited = unpack(ARGV, 10, 14)
+local job, source_meta, last_error, result, awaited = unpack(ARGV, 10, 14)
 local id, unique_key = id_and_key(job)
-local meta, admission = decode_meta(encoded_meta), admission_of(encoded_meta)
+local meta, admission = decode_meta(source_meta), admission_of(source_meta)
 
--- Marks the stream entry at "priority:entry id" as rescued, by making it a pending entry of the
--- pseudo-consumer RESCUED. Only XREADGROUP makes an entry pending, and it also reads all earlier
--- ones. Those go to the pseudo-consumer REQUEUED, where they still count as ready. They are few,
+-- Marks the ready job at `location` ("stream number:entry id") as rescued.
+--
+-- The stream's consumer group, GROUP, has two consumers that are not workers. The pending entries
+-- of RESCUED are rescued jobs, and the pending entries of REQUEUED are ordinary ready jobs.
+--
+-- XREADGROUP makes the job's entry pending, but cannot skip the unread entries before it. If the
+-- stream has A, B and then this job, A and B therefore go to REQUEUED. There are few such entries,
 -- because the rescued job was once the first in its queue.
 local function mark_rescued(location)
     local stream_number, entry_id = split_location(location)
@@ -69,25 +70,30 @@ end
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
 meta.sequence = next_sequence(queue)
-encoded_meta = with_admission(encode_meta(meta, cancel_of(encoded_meta)), admission)
+-- The flags for a cancel request and for passed limits are carried over from the source.
+local encoded_meta = with_admission(encode_meta(meta, cancel_of(source_meta)), admission)
 
 -- Step 1: store the job according to its state.
 if state == JOBQ_READY then
-    if admission > 0 then -- admitted jobs have their own streams (includes/streams.lua)
-        priority = priority + RDS_PRIORITIES
+    -- Each priority has a second stream, for the jobs that have already passed their limits.
+    local stream_number = priority
+    if admission > 0 then
+        stream_number = priority + RDS_PRIORITIES
     end
-    ensure_stream(queue, priority)
-    local location = append_entry(queue, priority, job, 'm', encoded_meta)
+    ensure_stream(queue, stream_number)
+    local location = append_entry(queue, stream_number, job, 'm', encoded_meta) -- 'm': field name
     call('HSET', queue .. ':ids', id, location)
     if is_rescued then
         mark_rescued(location)
     end
-elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then
+elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then -- waits for another job to release the unique key
     store_successor(queue, id, priority, encoded_meta, job)
     call('HSET', queue .. ':successor', unique_key, id)
 elseif state == JOBQ_DELAYED then
     store_delayed(queue, id, priority, encoded_meta, job, meta.available_at)
 elseif state == JOBQ_BLOCKED then
+    -- The two arguments after `state` are a dead job's reason and time of death. A blocked job has
+    -- neither, and keeps its GOES_FIRST flag in place of the time.
     store_record(queue, id, encoded_meta, priority, state, 0, goes_first and GOES_FIRST or 0, job)
     call('ZADD', queue .. ':blocked', 0, blocked_member(id, read_record(queue, id)))
 elseif state == JOBQ_DEAD then
@@ -99,7 +105,7 @@ else -- JOBQ_DONE
 end
 
 -- Step 2: store the data that belongs to it.
-add_route(queue, id)
+add_route(queue, id) -- lets a lookup by id find the job's queue
 if unique_role == JOBQ_UNIQUE_OWNER then
     call('HSET', queue .. ':unique', unique_key, id)
 end
@@ -113,12 +119,13 @@ for i = FIRST_HISTORY_ARG, first_attachment_arg - 1 do
     append_history(queue, id, ARGV[i])
 end
 if awaited ~= '' or ARGV[first_attachment_arg] then
-    -- The attachments are the last arguments, so one more pair is appended and written with them.
+    -- The awaited key is a field of the same hash as the attachments. ARGV ends with that hash's
+    -- fields and values, so appending to ARGV writes everything without copying the list.
     append_pair(ARGV, AWAITED_FIELD, awaited)
     call_in_chunks('HSET', attachments_key(queue, id), ARGV, first_attachment_arg)
-    call('HSET', queue .. ':attached', id, '')
+    call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
 end
 if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then
-    update_retrying(queue, {[id] = meta})
+    update_retrying(queue, {[id] = meta}) -- lists the job in :retrying if it awaits another try
 end
 return 0

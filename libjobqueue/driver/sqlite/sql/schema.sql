@@ -16,6 +16,8 @@
 --   until the coordinator admits it, that is, lets it run.
 -- - A successor is a job that waits for a started job to release their common unique key.
 
+-- `capacity` limits the number of jobs in the queue. Any worker can act as the queue's coordinator,
+-- so the three `claim` columns form an expiring lock that lets one do so at a time.
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
     id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -42,6 +44,17 @@ CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 E
 -- Four counters say how earlier runs ended: with an error (failures), with the death of the process
 -- (crashes), by the handler putting the job back (releases), or in order to wait for a time, a
 -- message or child jobs (suspensions). `header` holds the job's options and `body` its payload.
+--
+-- Most jobs leave the columns of these optional features at their defaults:
+--
+-- - Limits: `admission` records whether the limits of group_name have let the job run.
+-- - Flows: `journaled` makes the job report its end, so that its chain or batch can advance.
+-- - Results: `tracked` keeps the finished job, so that a client can read its result.
+-- - Idempotent pushes: dedup_ms is how long the finished job's id still prevents a duplicate.
+-- - Signals: a job that waits for the signal "approved" is delayed. `awaited` has the key under
+--   which that signal will be stored in jobqueue_attachment.
+-- - Missing handlers: snoozed_since and snoozed_for are a stopwatch for how long no worker has had
+--   a handler. They hold its last start (0 while stopped) and the time measured before that start.
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
@@ -108,6 +121,7 @@ CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE}
 CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, reason, died_at, seq, state)
     WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_dead ON jobqueue_job(reason, died_at, seq, state) WHERE state = {DEAD};
+-- Covers the live jobs that have failed, crashed or been suspended, unless `awaited` is set.
 CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
@@ -140,7 +154,9 @@ CREATE TABLE jobqueue_delayed(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 
--- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn. group_name may have a
+-- suffix that separates jobs with different limits; LANE_MAX is the longest such name. RANKS is the
+-- number of possible ranks, so subtracting it puts a job ahead of every priority.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
@@ -188,6 +204,9 @@ CREATE TABLE jobqueue_attachment(
 );
 CREATE UNIQUE INDEX jobqueue_attachment_job ON jobqueue_attachment(queue, seq, key);
 
+-- A worker renews its lease with each heartbeat. If the lease expires, its reserved jobs are
+-- rescued (made ready again), and those listed in `running` count as crashed. The columns from
+-- `host` on describe the worker; `label` is its name.
 CREATE TABLE jobqueue_worker(
     key INTEGER PRIMARY KEY,
     id TEXT NOT NULL UNIQUE,
@@ -211,6 +230,7 @@ CREATE TABLE jobqueue_worker(
     started_at INTEGER NOT NULL
 );
 
+-- Counters by which workers notice an operator's commands.
 -- 'version' counts pauses, restarts and cancel requests; 'generation' counts restarts.
 -- A missing row means 0.
 CREATE TABLE jobqueue_control(
@@ -227,8 +247,10 @@ CREATE TABLE jobqueue_pause(
     attribution BLOB
 ) WITHOUT ROWID;
 
--- The activity log: metrics, recent jobs and past backlogs. The columns are the members of
--- jobq_activity.
+-- The activity log: metrics, recent jobs and past backlogs. `kind` determines what the other
+-- columns mean. For example, a row of metrics per job name has the name as its label, counts and
+-- total run time as its sums, and the longest run time as its peak. `weight` is the row's relative
+-- size, usually 1, by which reads are limited.
 CREATE TABLE jobqueue_activity(
     kind INTEGER NOT NULL,
     queue TEXT NOT NULL,
@@ -254,7 +276,12 @@ CREATE TABLE jobqueue_kv(
 );
 CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
 
--- What has happened since the coordinator last ran. The columns are those of jobq_journal_entry.
+-- What has happened since the coordinator last ran. `kind` is one of:
+--
+-- - CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
+-- - SHORTFALL: the coordinator tried to admit jobs of a group, and found job_count too few. `mark`
+--   is a value that the coordinator passed with that attempt.
+-- - MESSAGE: `data` is a message for the coordinator.
 CREATE TABLE jobqueue_journal(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
@@ -289,8 +316,9 @@ BEGIN
     ON CONFLICT(queue, group_name) DO UPDATE SET job_count = job_count + 1;
 END;
 
--- One row with the variables of the trigger jobqueue_push_insert. The caller reads job_id and
--- result.
+-- An application can push in plain SQL by inserting into the view jobqueue_push. SQLite's triggers
+-- have no variables or return values, so the view's trigger uses the one row of this table instead.
+-- The application then reads job_id and result.
 CREATE TABLE jobqueue_push_result(
     id INTEGER PRIMARY KEY,
     queue INTEGER,

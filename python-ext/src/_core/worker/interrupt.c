@@ -6,14 +6,20 @@
  * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then
  * calls core_interrupt() between two bytecodes or from an interrupted blocking call. That function
  * raises only inside core_worker_call(), so it cannot hit the worker loop or a different job.
+ *
+ * A signal handler gets no context, so the worker loop keeps the running job in the module's state,
+ * as state->job. state->interruptible_depth counts the active calls of core_worker_call().
  */
 #include "classes/worker.h"
 
 #include <unistd.h>
 
 /* Returns the running job's pending JOBQ_INTERRUPT_*, which the library reports only once, or -1
- * after raising. In a worker without child processes this may query the store, so `job_queue` is
- * set there and must be locked. */
+ * after raising.
+ *
+ * In a worker without child processes, the check may query the database through state->job_queue.
+ * Other threads may use the same Queue object, so it is locked. In a child process, job_queue is
+ * NULL. */
 static int take_pending_interrupt(core_state *state)
 {
     core_queue *queue = state->job_queue;
@@ -30,8 +36,9 @@ static int take_pending_interrupt(core_state *state)
     return kind;
 }
 
-/* Passes a pending interrupt on to the handler: calls the cancel callback if there is one, and
- * otherwise raises. Returns false if an exception is now set. */
+/* Passes a pending interrupt on to the job's handler. An async handler is cancelled through the
+ * callback state->cancel. In any other handler, the interrupt is raised. Returns false if an
+ * exception is now set. */
 bool core_interrupt_deliver(core_state *state)
 {
     const int kind = take_pending_interrupt(state);
@@ -58,26 +65,37 @@ PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
-/* Calls a Python function in the ordinary way, but has the signature of a PyCFunction. */
-static PyObject *call_with(PyObject *function, PyObject *argument)
+/* A callable with one argument, prepared for many calls of the form call(self, argument). */
+typedef struct {
+    PyCFunction call;
+    PyObject *self;
+} prepared_call;
+
+static PyObject *call_through_interpreter(PyObject *callable, PyObject *argument)
 {
-    return PyObject_CallFunctionObjArgs(function, argument, NULL);
+    return PyObject_CallFunctionObjArgs(callable, argument, NULL);
+}
+
+/* If the callable is implemented in C, calling its C function saves the interpreter's overhead. */
+static prepared_call prepare_call(PyObject *callable)
+{
+    if (PyCFunction_CheckExact(callable) && PyCFunction_GetFlags(callable) == METH_O) {
+        return (prepared_call){PyCFunction_GetFunction(callable), PyCFunction_GetSelf(callable)};
+    }
+    return (prepared_call){call_through_interpreter, callable};
 }
 
 /* has_signal_handlers(signal, handler, signal, handler, ...) returns whether each signal still has
- * that Python handler, so that the worker can restore those that a job has changed. This checks
- * about 60 signals for every job, so it calls the C function behind getsignal() directly where that
- * is possible. */
+ * that Python handler. A job that replaced the handler of SIGURG, for example, would disable the
+ * interrupts of later jobs, so the worker restores changed handlers. This must be fast, because it
+ * checks about 60 signals for every job. */
 PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
-    PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL);
-    const bool is_direct =
-        PyCFunction_CheckExact(getsignal) && PyCFunction_GetFlags(getsignal) == METH_O;
-    const PyCFunction function = is_direct ? PyCFunction_GetFunction(getsignal) : call_with;
-    PyObject *self = is_direct ? PyCFunction_GetSelf(getsignal) : getsignal;
+    const prepared_call getsignal =
+        prepare_call(core_imported(core_state_of(module), CORE_GETSIGNAL));
     for (Py_ssize_t i = 1; i < count; i += 2) {
         PyObject *signal_number = args[i - 1], *expected = args[i];
-        PyObject *current = function(self, signal_number);
+        PyObject *current = getsignal.call(getsignal.self, signal_number);
         if (current != expected) {
             Py_XDECREF(current);
             return PyErr_Occurred() ? NULL : Py_NewRef(Py_False);
@@ -107,13 +125,14 @@ PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t 
         return PyErr_Format(PyExc_TypeError, "call() takes 2 arguments, got %zd", count);
     }
 
+    PyObject *function = args[0], *arguments = args[1];
     const int64_t generation = jobq_fork_generation();
     state->interruptible_depth++;
     if (core_interrupt_deliver(state)) {
-        result = PyObject_CallObject(args[0], args[1]);
+        result = PyObject_CallObject(function, arguments);
     }
-
     state->interruptible_depth--;
+
     PyObject *exception = result ? NULL : core_exception_take();
     if (jobq_fork_generation() != generation) { /* the function has forked, and this is the copy */
         exit_forked_process(state, exception);
@@ -151,8 +170,9 @@ PyObject *core_worker_received_interrupt(core_worker *self, PyObject *Py_UNUSED(
                          interrupt_exception(state, state->interrupt, state->job));
 }
 
-/* poll_interrupt(job): for a job run with async_concurrency, returns the exception for its pending
- * interrupt, or None. Each interrupt is returned only once. */
+/* poll_interrupt(job): returns the exception for the job's pending interrupt, or None. Each
+ * interrupt is returned only once. With async_concurrency, one process runs several jobs at a time,
+ * so the worker polls each job instead of relying on state->job. */
 PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args)
 {
     core_job *job;

@@ -56,15 +56,21 @@ def job_tester() -> Iterator[JobTester]:
 
 
 class _DjangoJobTester(JobTester):
-    """Runs synchronous code in the main thread, whose connections have the test's transaction."""
+    """A JobTester whose tasks see the rows that the test has created.
+
+    A TestCase never commits, and Django has separate connections for each thread. Tasks must
+    therefore query the database from the main thread, which has the test's transaction.
+    """
 
     def __enter__(self) -> JobTester:
+        # Until the tester exits, replace the object with which the worker awaits async tasks.
         runner = _AsgirefRunner(self.worker._core)
         self._at_exit.enter_context(patch.object(self.worker, "_runner", runner))
         return super().__enter__()
 
-    # Django runs an async test in another thread, from which sync_to_async() returns to the main
-    # one. pytest-asyncio runs it in the main thread.
+    # The next two methods run jobs for an async test. Under pytest-asyncio, the test is already in
+    # the main thread. Django's TestCase runs it in another thread, so the methods call their
+    # synchronous versions through sync_to_async(), which executes them in the main thread.
 
     async def arun_pending(self, *, raise_errors: bool = True) -> int:
         if threading.current_thread() is threading.main_thread():
@@ -86,9 +92,12 @@ class _DjangoJobTester(JobTester):
         exit_atomic = transaction.Atomic.__exit__
 
         def exit_and_run_jobs(*args: Any) -> Any:
-            has_jobs = getattr(self.queue, "_awaiting_test_commit", None)
-            # _push_and_run() calls any function, and then runs the pending jobs.
-            return self._push_and_run(exit_atomic, *args) if has_jobs else exit_atomic(*args)
+            # The queue holds back the jobs that were pushed inside atomic().
+            held_pushes = getattr(self.queue, "_awaiting_test_commit", None)
+            if held_pushes:
+                # Leaving the block is what pushes those jobs, so it is treated like a push.
+                return self._push_and_run(exit_atomic, *args)
+            return exit_atomic(*args)
 
         self._at_exit.enter_context(patch.object(transaction.Atomic, "__exit__", exit_and_run_jobs))
 
@@ -106,6 +115,7 @@ class _AsgirefRunner(Runner):
             finally:
                 self._core.set_cancel_callback(None)
 
+        # _core is the worker of the C extension. Its call() enables timeouts and builds the pair.
         return self._core.call(async_to_sync(run), ())
 
     def allow_reuse(self, job: Job) -> None:
@@ -113,18 +123,30 @@ class _AsgirefRunner(Runner):
         job._set_cooperative()
 
 
+def _memory_task_settings() -> dict[str, Any]:
+    """Returns a copy of TASKS in which every backend is jobqueue's, with the store in memory."""
+    default_options = tasks.default_task_backend.options
+    shared_options = {
+        "DSN": "memory:",
+        # All backends treat transactions as the default backend does.
+        "DATABASE": default_options.get("DATABASE"),
+        "ENQUEUE": default_options.get("ENQUEUE"),
+    }
+    entries: dict[str, Any] = {}
+    for alias, entry in settings.TASKS.items():
+        backend = tasks.task_backends[alias]
+        if not isinstance(backend, Backend):  # such as Django's ImmediateBackend
+            entry = {"BACKEND": "jobqueue.django.Backend", "QUEUES": sorted(backend.queues)}
+        entries[alias] = {**entry, "OPTIONS": {**entry.get("OPTIONS", {}), **shared_options}}
+    return entries
+
+
 @contextmanager
 def _memory_worker() -> Iterator[Worker]:
     """Points every backend in TASKS to one store in memory, and yields a worker for it."""
-    default = tasks.default_task_backend.options
-    shared = {"DSN": "memory:", **{key: default.get(key) for key in ("DATABASE", "ENQUEUE")}}
-    if not hasattr(settings, "TASKS"):  # django-tasks keeps its default elsewhere
+    if not hasattr(settings, "TASKS"):  # the package django-tasks does not add its default there
         settings.TASKS = dict(tasks.task_backends.settings)
-    entries = {}
-    for alias, entry in settings.TASKS.items():
-        if not isinstance(backend := tasks.task_backends[alias], Backend):
-            entry = {"BACKEND": "jobqueue.django.Backend", "QUEUES": sorted(backend.queues)}
-        entries[alias] = {**entry, "OPTIONS": {**entry.get("OPTIONS", {}), **shared}}
+    entries = _memory_task_settings()
 
     def reload_backends(enter: bool) -> None:
         setting_changed.send(Backend, setting="TASKS", value=settings.TASKS, enter=enter)
@@ -152,7 +174,8 @@ def _calls_with(task: Any, jobs: list[JobInfo], arguments: dict[str, Any]) -> li
     def matches(payload: dict[str, Any]) -> bool:
         call = signature.bind_partial(*payload.get("args", ()))
         call.apply_defaults()
-        return bool(expected.items() <= {**call.arguments, **payload.get("kwargs", {})}.items())
+        actual = {**call.arguments, **payload.get("kwargs", {})}
+        return bool(expected.items() <= actual.items())
 
     return [job for job in jobs if matches(job.payload or {})]
 
@@ -184,7 +207,7 @@ def empty_stores() -> None:
 def _delete_rows(connection: Any) -> None:
     if connection.vendor == "sqlite" and connection.in_atomic_block:
         return  # TestCase holds the write lock, and rolls everything back
-    # TestCase would roll back a deletion on its own connection.
+    # Use a second connection, because TestCase would roll back a deletion on the test's connection.
     with closing(connection.copy()) as own, own.cursor() as cursor:
         if own.vendor == "mysql":
             _delete_committed_rows(cursor)
@@ -196,7 +219,11 @@ def _delete_rows(connection: Any) -> None:
 
 
 def _delete_committed_rows(cursor: Any) -> None:
-    """Deletes by primary key, because MySQL would wait for the rows that TestCase has inserted."""
+    """Selects the visible rows, and deletes each by its primary key.
+
+    On MySQL, deleting a whole table's rows would wait for the locks on the uncommitted ones that
+    the test has inserted.
+    """
     cursor.execute(_MYSQL_PRIMARY_KEYS)
     for table, key in cursor.fetchall():
         columns = [f"`{column}`" for column in key.split(",")]

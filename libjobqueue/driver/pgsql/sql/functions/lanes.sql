@@ -8,12 +8,17 @@
 -- own, so that they do not hold up the others. The column group_name holds the lane: the group's
 -- name with an optional suffix.
 --
--- Terms:
--- - admit: to move a job from the table `blocked` to `ready`. job.admission then has flags.
--- - rank: 2 * (TOP_PRIORITY - priority), plus 1 unless the job is admitted.
--- - place: the sort key in a lane. It is the rank, minus RANKS for a job that goes first.
--- - arrival: a row of the table `journal` that tells the coordinator of newly blocked jobs.
--- - gap: a run of deleted rows of `blocked` that scans skip (gaps.sql).
+-- A job waits in the table `blocked` until the coordinator admits it, which moves it to `ready` and
+-- sets flags in job.admission. Both tables deliver the lowest sort key first. For example, a job
+-- with the priority 7 (TOP_PRIORITY is 9, and RANKS is 20) has:
+--
+--   ready.rank       4   2 * (TOP_PRIORITY - priority), once it is admitted
+--   blocked.place    5   its rank before it is admitted, which is 1 more and therefore odd
+--   blocked.place  -15   that rank minus RANKS, if it must go first in its lane
+--
+-- Jobs that leave a lane leave deleted rows at its start. To stay fast, scans skip such a run of
+-- rows, a "gap" (gaps.sql). Whoever blocks new jobs reports their lane and earliest available_at as
+-- an "arrival" in the table `journal`, from which the coordinator later corrects the gap.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -28,11 +33,13 @@ CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     FROM @.job j WHERE j.seq = job_seq OFFSET 0
 $$;
 
--- Returns the first limits[i] blocked jobs of each lanes[i], with a range_index of i - 1.
+-- Answers one of two questions:
 --
--- If lanes[1] is NULL, it instead returns admitted jobs that are still ready and whose priority is
--- less than below_priority, lowest first. The coordinator blocks those again while more urgent jobs
--- keep the workers busy.
+-- 1. If lanes[1] is NULL: which admitted jobs are still ready, with a priority less than
+--    below_priority? Returns up to limits[1], lowest priority first. The coordinator blocks such
+--    jobs again while more urgent jobs keep the workers busy.
+-- 2. Otherwise: which jobs are next in each lane? Returns the first limits[i] blocked jobs of each
+--    lanes[i], with a range_index of i - 1.
 --
 -- The function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
@@ -48,38 +55,43 @@ DECLARE
     ignores_gaps boolean;
 BEGIN
     IF lanes[1] IS NULL THEN
-        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq, NULL::bytea
+        RETURN QUERY SELECT 0::bigint, peeked.*, false, entry.rank::int,
+            entry.available_at, entry.seq, NULL::bytea
         FROM generate_series(0, below_priority::int - 1) p(priority), LATERAL (
             SELECT * FROM @.ready x
             WHERE x.queue = queue_name AND x.rank = 2 * ({TOP_PRIORITY} - p.priority)
-            ORDER BY x.available_at, x.seq OFFSET 0) e, @.peeked_job(e.seq) j
-        WHERE j.lane IS NOT NULL LIMIT limits[1];
+            ORDER BY x.available_at, x.seq OFFSET 0) entry, @.peeked_job(entry.seq) peeked
+        WHERE peeked.lane IS NOT NULL LIMIT limits[1];
         RETURN;
     END IF;
 
-    -- New jobs may lie inside a gap, so each scan starts no later than its lane's first arrival. If
-    -- there are too many arrivals to read, all scans start at the time 0.
+    -- Suppose that a lane's gap ends at 10:05, and a job available since 10:02 has just arrived.
+    -- Skipping the whole gap would miss that job, so the scan gets the time of the lane's earliest
+    -- arrival. If there are too many arrivals to read, every scan gets the time 0 and skips
+    -- nothing. The two txid columns say where the journal's unprocessed rows start.
     IF EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = queue_name) THEN
         SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
         INTO arrival_lanes, arrival_times, ignores_gaps
         FROM @.get_coordinator(queue_name) c,
             @.earliest_arrivals(queue_name, c.floor_txid, c.pending_txids) a;
     END IF;
-    RETURN QUERY SELECT r.ordinal - 1, head.*
-    FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
-        SELECT j.*, e.place < 0 AS goes_first, (e.place + {RANKS}) % {RANKS} AS rank,
-            e.available_at, e.seq,
-            CASE WHEN with_bodies THEN (SELECT x.body FROM @.job x WHERE x.seq = e.seq) END
-        FROM @.scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
-                ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
-            @.peeked_job(e.seq) j
-        LIMIT r.max_jobs) head;
+
+    -- Scan each lane, and convert each `place` back to goes_first and a rank.
+    RETURN QUERY SELECT request.ordinal - 1, head.*
+    FROM unnest(lanes, limits) WITH ORDINALITY request(lane, max_jobs, ordinal), LATERAL (
+        SELECT peeked.*, entry.place < 0 AS goes_first, (entry.place + {RANKS}) % {RANKS} AS rank,
+            entry.available_at, entry.seq,
+            CASE WHEN with_bodies THEN (SELECT x.body FROM @.job x WHERE x.seq = entry.seq) END
+        FROM @.scan_blocked(queue_name, request.lane, NULL, CASE WHEN ignores_gaps THEN 0
+                ELSE arrival_times[array_position(arrival_lanes, request.lane)] END) entry,
+            @.peeked_job(entry.seq) peeked
+        LIMIT request.max_jobs) head;
 END $$;
 
 -- Blocks each job seqs[i] in lanes[i], with the available_at times[i] and the admission flags[i].
 -- go_first[i] is 1 to put it at the front, or else 0. A job is skipped if it is locked, or no
 -- longer has the old_* values that peek() returned. The caller has the queue's lock, and must call
--- shrink_blocked_gaps() before it admits jobs.
+-- shrink_blocked_gaps() before it admits jobs, because a moved job may land inside a gap.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -88,17 +100,19 @@ DECLARE
     moved bigint[];
     were_ready bigint[];
 BEGIN
-    -- Like admissions, moves leave deleted rows at the start of a lane.
+    -- Earlier moves may have left many deleted rows in the old lanes. Record those as gaps.
     PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
 
     -- Take the jobs out of their old positions.
-    -- As everywhere, the job's row is locked before its row in `ready` or `blocked`.
+    -- To avoid deadlocks, all functions lock a job's row before its row in `ready` or `blocked`.
     WITH jobs AS MATERIALIZED (
-        SELECT m.*, j.rank, m.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
-        FROM unnest(seqs, old_lanes, old_times, old_flags) m(seq, lane, available_at, flags),
+        SELECT expected.*, j.rank, expected.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
+        FROM unnest(seqs, old_lanes, old_times, old_flags)
+            expected(seq, lane, available_at, flags),
         LATERAL (
             SELECT x.rank FROM @.job x
-            WHERE x.seq = m.seq AND x.group_name = m.lane AND x.available_at = m.available_at
+            WHERE x.seq = expected.seq AND x.group_name = expected.lane
+                AND x.available_at = expected.available_at
             FOR NO KEY UPDATE SKIP LOCKED) j
     ), from_ready AS (
         DELETE FROM @.ready e WHERE e.ctid = ANY (ARRAY(
@@ -117,11 +131,13 @@ BEGIN
     SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
     INTO were_ready, moved;
     -- Tell the coordinator that the jobs which were ready no longer count against the limits.
+    -- JOB_EVENT_NONE says that nothing else, such as a completion, has happened to them.
     IF were_ready <> '{}' THEN
         PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
     END IF;
 
-    -- Insert them into their new lanes, and report the arrivals.
+    -- Insert the jobs into their new lanes, and report the arrivals. `rank | 1` is the odd rank of
+    -- a job that is not admitted.
     WITH updated AS (
         UPDATE @.job j SET rank = j.rank | 1, (group_name, available_at, admission) = (
             SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, j.seq) i)

@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Statements that several operations share. Names in braces are constants or fragments
--- (common.sql).
+-- Statements that add a job to a waiting line, remove it from one, or delete it. Several operations
+-- share them. Names in braces are constants or SQL fragments, mostly from common.sql.
 --
--- - `seq` is a job's primary key, and `rank` is its priority as a sort key.
--- - A waiting job has an entry in the table of its state: jobqueue_ready, jobqueue_delayed,
---   jobqueue_rescued (recovered from a dead worker) or jobqueue_blocked (waiting for the limits of
---   its group, such as a customer).
--- - has_detail says that the job has an error, history or result in another table, and
---   has_attachments that it has key-value pairs, such as intermediate results.
+-- A job is a row of jobqueue_job. `seq` is its primary key, and `rank` is its priority as a sort
+-- key. While it waits, it also has a small row, its entry, in one of these tables:
+--
+--   jobqueue_ready    it can run now
+--   jobqueue_rescued  it can run now, and was recovered from a dead worker
+--   jobqueue_delayed  it is not due yet
+--   jobqueue_blocked  it waits for the concurrency or rate limits of its group, such as a customer
 
 -- name: find_queue
 -- params: name
@@ -22,7 +23,8 @@ INSERT INTO jobqueue_queue (name) VALUES (:name);
 SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
 
 -- name: add_to_ready
--- Inserts nothing for a job that has a group and has not passed its limits (is not admitted) yet.
+-- A job that has a group may become ready only after the group's limits have let it through, which
+-- sets the flag ADMISSION_ADMITTED. Until then, this inserts nothing.
 -- params: seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
 {entry_of_job} AND (group_name IS NULL OR admission & {ADMISSION_ADMITTED});
@@ -57,6 +59,8 @@ DELETE FROM jobqueue_delayed
 WHERE (due, seq) = (SELECT available_at, seq FROM jobqueue_job WHERE seq = :seq);
 
 -- name: remove_from_blocked
+-- The job's row does not say whether add_to_blocked has subtracted RANKS, so is_blocked_entry looks
+-- for the entry under both ranks.
 -- params: seq
 DELETE FROM jobqueue_blocked WHERE (queue, group_name, rank, available_at, seq) = (
     SELECT b.queue, b.group_name, b.rank, b.available_at, b.seq
@@ -79,23 +83,29 @@ WHERE seq = :seq
     AND position <= (SELECT max(position) FROM jobqueue_history WHERE seq = :seq) - {HISTORY_MAX};
 
 -- name: release_key
--- Releases the job's unique key. The trigger jobqueue_key_released passes it to the job that waits
--- for it, if any.
+-- Gives up the job's unique key, which keeps duplicates of the job out of the queue. If another job
+-- waits for the key, the trigger jobqueue_key_released makes that job the owner.
 -- params: seq
 UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED}
 WHERE seq = :seq AND {owns_or_awaits_key(j)};
 
 -- name: delete_simple_job
--- Deletes the job only if nothing else needs to be cleaned up. The end of a job that counts against
--- a limit (`admission`) or belongs to a batch or chain (`journaled`) must first be reported in
--- jobqueue_journal. :is_reported says that this has been done.
+-- The fast path, which deletes most jobs in one statement. It deletes nothing in two cases:
+--
+-- 1. The job's end must be reported, to free its place in a limit (`admission` is not 0) or to
+--    advance its batch or chain (`journaled`). The caller then writes the report to
+--    jobqueue_journal, and tries again with :is_reported = 1.
+-- 2. The job has a unique key, or rows in other tables: an error, history or result (has_detail),
+--    or saved step results and signals (has_attachments). The caller then uses release_key and the
+--    statements below.
 -- params: seq, is_reported
 DELETE FROM jobqueue_job
 WHERE seq = :seq AND NOT has_detail AND NOT has_attachments AND unique_key IS NULL
     AND (:is_reported OR NOT (admission OR journaled));
 
 -- name: delete_job
--- If this deletes nothing, the caller deletes the job's attachments and repeats it.
+-- Few jobs have attachments, so the caller tries this statement first. If the job remains, the
+-- caller deletes its attachments and runs the statement again.
 -- params: seq
 DELETE FROM jobqueue_job WHERE seq = :seq AND NOT has_attachments;
 
