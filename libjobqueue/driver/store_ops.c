@@ -61,7 +61,7 @@ void jobq__store_free(jobq__store *store)
     if (!store)
         return;
     jobq__store_disconnect(store);
-    if (store->attachment.destroy)
+    if (store->attachment.destroy) /* the user data of jobq_queue_attach */
         store->attachment.destroy(store->attachment.data);
     jobq__arena_free(&store->arena);
     jobq__free(store);
@@ -82,6 +82,17 @@ static int check_tls_files(const jobq__store *store)
     return 0;
 }
 
+/* Whether the connection was taken from the cache and has not been used since. */
+static bool needs_validation(const jobq__store *store)
+{
+    return store->cache.idle_since_ms != 0;
+}
+
+static void mark_as_validated(jobq__store *store)
+{
+    store->cache.idle_since_ms = 0;
+}
+
 /* Closes a cached connection that no longer works. While it was cached, its server, tables or file
  * may have disappeared. A cheap read finds that out, so that the caller's operation runs on a new
  * connection instead of failing. */
@@ -89,20 +100,19 @@ static void disconnect_if_stale(jobq__store *store)
 {
     jobq_capacity_params probe = {.queue = jobq__slice_text("default"), .read = true};
 
-    store->cache.idle_since_ms = 0;
+    mark_as_validated(store);
     if (jobq__store_is_open(store) && store->driver->capacity(store->handle, &probe) < 0) {
         jobq__store_disconnect(store);
         jobq__error_clear();
     }
 }
 
-/* Opens the driver's handle, unless this process already has a working one. idle_since_ms is set
- * only until the first use of a connection that was taken from the cache. */
+/* Opens the driver's handle, unless this process already has a working one. */
 static int open_handle(jobq__store *store)
 {
     int rc;
 
-    if (store->cache.idle_since_ms)
+    if (needs_validation(store))
         disconnect_if_stale(store);
     if (jobq__store_is_open(store))
         return 0;
@@ -123,9 +133,12 @@ static int open_handle(jobq__store *store)
 /* Opens the store and, if automatic migration is enabled, ensures that the schema is current. */
 static int ensure_ready(jobq__store *store)
 {
-    int rc = store->is_view ? 0 : open_handle(store);
+    int rc;
 
-    if (rc < 0 || store->is_view || store->schema_done)
+    if (store->is_view)
+        return 0;
+    rc = open_handle(store);
+    if (rc < 0 || store->schema_done)
         return rc;
     if (store->config.migrate)
         rc = store->driver->schema(store->handle);
@@ -138,8 +151,9 @@ static int ensure_ready(jobq__store *store)
     (ensure_ready(store) < 0 ? jobq__error_code() \
                              : (store)->driver->operation((store)->handle, __VA_ARGS__))
 
-/* Sanitizes the jobs that a driver has added to `out` after `last`, even if the call then failed.
- * Returns `rc` unless memory runs out. */
+/* Corrects invalid fields in the jobs that a driver has added to `out` after `last`, even if the
+ * call then failed. An invalid state becomes `fallback_state`. Returns `rc`, the result of that
+ * call, unless memory runs out. */
 static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last,
                              uint8_t fallback_state)
 {
@@ -150,11 +164,12 @@ static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last,
 
 /* Returns `rc`, the result of a write, but turns JOBQ_ENOMEM into JOBQ_EUNKNOWN for a database
  * server. Memory may have run out after the commit, while the driver read the reply, and
- * JOBQ_ENOMEM would wrongly promise that nothing has changed. JOBQ_FEATURE_HOST_CLOCK identifies
- * the stores without a server. */
+ * JOBQ_ENOMEM would wrongly promise that nothing has changed. */
 static int translate_write_error(const jobq__store *store, int rc)
 {
-    if (rc != JOBQ_ENOMEM || store->is_view || store->driver->features & JOBQ_FEATURE_HOST_CLOCK)
+    const bool is_in_process = store->driver->features & JOBQ_FEATURE_HOST_CLOCK; /* like SQLite */
+
+    if (rc != JOBQ_ENOMEM || store->is_view || is_in_process)
         return rc;
     return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, store->driver->name, 0,
                                   "%s: out of memory; the write may or may not have been committed",
@@ -233,7 +248,7 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
 
 /* Pushes the items in parts of the driver's batch size. After an error, earlier parts stay stored,
  * and all remaining items get the error code as their result. */
-static int push_batches(jobq__store *store, jobq_push *items, size_t n)
+static int check_and_push(jobq__store *store, jobq_push *items, size_t n)
 {
     size_t max = store->driver->max_batch, done = 0;
     int rc = 0;
@@ -260,20 +275,19 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
  * on a new connection. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
-    const int64_t idle_since_ms = store->cache.idle_since_ms;
-
-    if (n == 1 && idle_since_ms && jobq__clock_mono_ms() - idle_since_ms < RECENTLY_USED_MS) {
+    if (n == 1 && needs_validation(store) &&
+        jobq__clock_mono_ms() - store->cache.idle_since_ms < RECENTLY_USED_MS) {
         int rc;
 
-        store->cache.idle_since_ms = 0;
-        rc = push_batches(store, items, n);
+        mark_as_validated(store);
+        rc = check_and_push(store, items, n);
         if (rc != JOBQ_EIO && rc != JOBQ_ECONF)
             return rc;
         jobq__store_disconnect(store);
         jobq__error_clear();
         items->result = 0;
     }
-    return push_batches(store, items, n);
+    return check_and_push(store, items, n);
 }
 
 /* ---- exchange -------------------------------------------------------------------------------- */
@@ -296,14 +310,33 @@ static const jobq_record *last_job(const jobq_batch *batch)
     return batch ? batch->last : NULL;
 }
 
+/* Whether no settlements follow the `n` at `settle`. An empty part is only ever sent last. */
+static bool is_last_part(const jobq_exchange *exchange, const jobq_settlement *settle, size_t n)
+{
+    return n == 0 || settle + n == exchange->settle + exchange->settle_count;
+}
+
+static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part, int rc)
+{
+    exchange->running_stored = rc == 0 && part->running_stored;
+    exchange->now_ms = part->now_ms;
+    exchange->next_due_ms = part->next_due_ms;
+    exchange->control_version = part->control_version;
+    exchange->settled = part->settled;
+    exchange->found_lock = part->found_lock;
+    exchange->exhausted = part->exhausted;
+    exchange->skipped_locked = part->skipped_locked;
+}
+
 /* Makes one driver call, which stores the `n` settlements at `settle` and reserves up to `want`
- * jobs, and copies its output to `exchange`. The new list of running jobs is sent only with the
- * last settlement. It omits the finished jobs, which must stay listed as running until their
- * outcomes are stored. */
+ * jobs, and copies its output to `exchange`.
+ *
+ * An exchange also updates the store's list of the jobs that the worker is running. Only the last
+ * part does so, because a finished job must stay on that list until its outcome is stored. */
 static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle, size_t n,
                      size_t want)
 {
-    const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
+    const bool is_last = is_last_part(exchange, settle, n);
     const jobq_record *last = last_job(exchange->out);
     jobq_exchange part = *exchange;
     int rc;
@@ -325,14 +358,8 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     rc = sanitize_new_jobs(rc, exchange->out, last, JOBQ_RESERVED);
     sanitize_due_times(&part);
 
-    exchange->running_stored = rc == 0 && part.running_stored;
-    exchange->now_ms = part.now_ms;
-    exchange->next_due_ms = part.next_due_ms;
-    exchange->control_version = part.control_version;
-    exchange->settled = part.settled;
-    exchange->found_lock = part.found_lock;
-    exchange->exhausted = part.exhausted;
-    exchange->skipped_locked = part.skipped_locked;
+    copy_part_output(exchange, &part, rc);
+    /* `settled` means that the settlements were committed before the error occurred. */
     for (size_t i = 0; rc < 0 && !part.settled && i < n; i++)
         settle[i].result = JOBQ__UNCONFIRMED;
     return rc;
@@ -356,40 +383,45 @@ static int send_single_settlement(jobq__store *store, jobq_exchange *exchange,
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-/* Like send_part, but isolates the settlements that cannot be stored. If another transaction
- * has locked a job, the list is halved until that job stands alone. If the store rejects a value,
- * the settlements are sent one by one. */
-static int send_part_isolating_failures(jobq__store *store, jobq_exchange *exchange,
-                                        jobq_settlement *settle, size_t n, size_t want)
+/* Repeats a part that the store has rejected, with one call for each settlement. After the last
+ * part, a further call does the rest of the exchange, such as reserving jobs. */
+static int send_one_by_one(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
+                           size_t n, size_t want)
 {
-    const bool is_last = n == 0 || settle + n == exchange->settle + exchange->settle_count;
-    int rc = send_part(store, exchange, settle, n, want);
-
-    if (exchange->found_lock) {
-        jobq__error_clear();
-        /* Keep the old list of running jobs, because the locked job's outcome is not stored yet. */
-        exchange->running_count = 0;
-        if (n == 1) {
-            settle->result = JOBQ_EBUSY;
-            return is_last ? send_part(store, exchange, NULL, 0, want) : 0;
-        }
-        rc = send_part_isolating_failures(store, exchange, settle, n / 2, /* want */ 0);
-        return rc ? rc
-                  : send_part_isolating_failures(store, exchange, settle + n / 2, n - n / 2, want);
-    }
-    if (rc != JOBQ_EINVAL || n == 0)
-        return rc;
+    const bool has_other_work = want || exchange->running_count || exchange->status;
 
     for (size_t i = 0; i < n; i++) {
-        rc = send_single_settlement(store, exchange, &settle[i]);
+        const int rc = send_single_settlement(store, exchange, &settle[i]);
+
         if (rc != 0)
             return rc;
     }
     jobq__error_clear(); /* rejections are reported per settlement */
-    /* One more call does the rest of the exchange, without settlements. */
-    if ((want || exchange->running_count || exchange->status) && is_last)
-        rc = send_part(store, exchange, NULL, 0, want);
-    return rc;
+    if (has_other_work && is_last_part(exchange, settle, n))
+        return send_part(store, exchange, NULL, 0, want);
+    return 0;
+}
+
+/* Like send_part, but a settlement that cannot be stored fails alone, in its own `result`. */
+static int send_part_isolating_failures(jobq__store *store, jobq_exchange *exchange,
+                                        jobq_settlement *settle, size_t n, size_t want)
+{
+    const size_t half = n / 2;
+    int rc = send_part(store, exchange, settle, n, want);
+
+    if (!exchange->found_lock)
+        return rc == JOBQ_EINVAL && n > 0 ? send_one_by_one(store, exchange, settle, n, want) : rc;
+
+    /* Another transaction has locked one of the jobs. Halve the part until that job stands alone.
+     * Its outcome will not be stored, so the store must keep the old list of running jobs. */
+    jobq__error_clear();
+    exchange->running_count = 0;
+    if (n == 1) {
+        settle->result = JOBQ_EBUSY;
+        return is_last_part(exchange, settle, n) ? send_part(store, exchange, NULL, 0, want) : 0;
+    }
+    rc = send_part_isolating_failures(store, exchange, settle, half, /* want */ 0);
+    return rc ? rc : send_part_isolating_failures(store, exchange, settle + half, n - half, want);
 }
 
 static int check_lease(jobq_slice worker, int64_t lease_ms)
@@ -438,10 +470,9 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange)
 
 /* ---- the coordinator's data ----------------------------------------------------------------- */
 
-/* The coordinator is the part of the library that applies limits and fires schedules. For each
- * queue it has key-value pairs, a lock (the claim) and a log of job events (the journal). Jobs wait
- * for their limits in lists called lanes, until it admits them, that is, makes them ready. Arrivals
- * are the journal entries that count the new jobs in a lane. */
+/* The coordinator is the part of the library that applies limits and fires schedules. It reads a
+ * queue's key-value pairs, and then commits its changes. These functions enforce the size limits of
+ * one such call. */
 
 static int check_count(const char *what, size_t count, size_t max)
 {
@@ -460,6 +491,8 @@ static int check_keys(const jobq_kv *items, size_t count)
     return rc;
 }
 
+/* With `claim`, this also locks the queue's data and reads the pending job events, of which there
+ * are two kinds. The driver sets `busy` if another process has the lock. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -480,6 +513,7 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
     return rc;
 }
 
+/* Reads jobs that wait for a limit. They are kept in lists called lanes. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek)
 {
     int rc = check_length("queue", peek->queue, 1, QUEUE_MAX_BYTES);
@@ -502,7 +536,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
     return rc ? rc : jobq__reply_sanitize_peek(peek);
 }
 
-/* Checks the moves of jobs between lanes. Only the holder of the claim may make any. */
+/* Checks the moves of jobs between lanes. Moves require the lock (`claim`). */
 static int check_moves(const jobq_kv_commit *commit)
 {
     int rc = check_count("moves", commit->move_count, commit->claim ? JOBQ_KV_MAX_KEYS : 0);
@@ -707,22 +741,25 @@ int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
 /* Lists the queues, without the library's internal queues and invalid names. */
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
 {
-    jobq_record *before = out->last, **link;
+    jobq_record *last_kept = out->last, **link;
     const int rc = jobq__store_all_queues(store, out);
 
     if (rc < 0)
         return rc;
 
-    for (link = before ? &before->next : &out->first; *link;)
-        if (jobq__queue_is_internal((*link)->queue) || (*link)->queue.n == 0 ||
-            (*link)->queue.n > QUEUE_MAX_BYTES) {
+    link = last_kept ? &last_kept->next : &out->first;
+    while (*link) {
+        const jobq_slice name = (*link)->queue;
+
+        if (jobq__queue_is_internal(name) || name.n == 0 || name.n > QUEUE_MAX_BYTES) {
             *link = (*link)->next;
             out->count--;
         } else {
-            before = *link;
-            link = &before->next;
+            last_kept = *link;
+            link = &last_kept->next;
         }
-    out->last = before;
+    }
+    out->last = last_kept;
     return 0;
 }
 

@@ -8,13 +8,14 @@
  * 3. moves the rest in the order in which they would have run, because a worker of the target may
  *    start the first before the next has arrived.
  *
- * A pass can miss a job that changes its state, and cannot move one that a worker has prefetched (a
- * "held" job). Passes are therefore repeated until several have found nothing, or held jobs have
- * been awaited for MAX_WAIT_MS. Only the last pass over a queue reports the jobs that it skips.
+ * A pass can miss a job that changes its state. It also cannot move a job that a worker has
+ * reserved but may yet return unstarted. Passes are therefore repeated until several have found
+ * nothing, or reserved jobs have been awaited for MAX_WAIT_MS. Only the last pass reports the jobs
+ * that it skips.
  *
- * A job's "group" is the key, such as a customer, by which limits apply to it. The jobs of an
- * ordered group run one after another. The "action" is the operator's request. If it has a time
- * budget, a call may stop early and return a cursor for the next call.
+ * A group is a set of jobs, such as those of one customer. If its jobs must run in order, it can
+ * move only as a whole. `run->action` is the operator's request. If that has a time budget, a call
+ * may stop early and return a cursor for the next call.
  */
 #include "api/admin/move.h"
 
@@ -34,12 +35,12 @@
 
 enum {
     BATCH = 100,        /* jobs per store call; Redis copies their payloads */
-    MAX_WAIT_MS = 5000, /* for held jobs, since the last pass that moved a job */
+    MAX_WAIT_MS = 5000, /* for reserved jobs, since the last pass that moved a job */
     POLL_MS = 100,
     EMPTY_PASSES = 3 /* in a row; a job that workers keep fetching can escape one */
 };
 
-static const char held_text[] =
+static const char reserved_text[] =
     "a worker has reserved it; if the worker has died, repeat this when another one has rescued it";
 
 typedef struct {
@@ -48,10 +49,10 @@ typedef struct {
     const char *refusal;     /* why it stays, or NULL */
     int64_t available_at_ms; /* its due time in the target queue */
     int64_t sequence;        /* orders the pushes of one millisecond */
-    int64_t fence; /* its delivery count, by which the store can tell that it has run since */
-    size_t number; /* the order of collection */
+    int64_t fence;   /* its delivery count, by which the store can tell that it has run since */
+    size_t position; /* the order of collection */
     bool is_dead, is_cancelled, has_unique_key;
-    bool is_grouped; /* the store keeps it in a group, even if `group` is "" */
+    bool has_group_state; /* it has any group, even an internal one that a limit has added */
 } candidate;
 
 typedef struct {
@@ -63,8 +64,8 @@ typedef struct {
     jobq_workers *workers;       /* read when first needed */
     bool sees_whole_groups;      /* the pass reads all unfinished jobs of the groups */
     jobq__id_set partial_groups; /* those that have a job which must stay */
-    int64_t room;                /* how many more jobs the target's capacity allows */
-    int64_t moved, held;         /* numbers of jobs */
+    int64_t target_room;         /* how many more jobs the target's capacity allows */
+    int64_t moved, reserved;     /* numbers of jobs */
 } move_pass;
 
 int jobq__move_check_target(const char *target, const char *source)
@@ -84,9 +85,9 @@ static candidate *candidates_of(const move_pass *pass)
     return (void *)pass->candidates.p;
 }
 
-/* Returns the due time that keeps the job's place in the target. A job that a limit has let through
- * ("admitted"), or that was put at the front, loses that status in the move. The time of its push
- * keeps it ahead of the jobs that were behind it. */
+/* Returns the due time that keeps the job's place in the target. A job may be ahead of others only
+ * because it has passed the source's limits (is admitted) or was put at the front. The move clears
+ * both marks, so such a job is backdated to the time of its push. */
 static int64_t due_time_in_target(const jobq_record *job)
 {
     const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
@@ -105,11 +106,11 @@ static int add_candidate(move_pass *pass, const jobq_info *info)
                       .available_at_ms = due_time_in_target(job),
                       .sequence = job->sequence,
                       .fence = job->fence,
-                      .number = pass->count++,
+                      .position = pass->count++,
                       .is_dead = is_dead,
                       .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
                       .has_unique_key = job->unique.p != NULL,
-                      .is_grouped = job->group.p != NULL};
+                      .has_group_state = job->group.p != NULL};
     const int rc = jobq__move_check_job(pass->store, job, &item.refusal);
 
     jobq__buf_add(&pass->candidates, &item, sizeof(item));
@@ -139,7 +140,7 @@ static int compare_run_order(const void *left, const void *right)
         return a->available_at_ms < b->available_at_ms ? -1 : 1;
     if (a->sequence != b->sequence)
         return a->sequence < b->sequence ? -1 : 1;
-    return (a->number > b->number) - (a->number < b->number);
+    return (a->position > b->position) - (a->position < b->position);
 }
 
 /* A job that changes its state can be listed twice. */
@@ -193,14 +194,17 @@ static void report_skipped(jobq__action_run *run, const char *id, const char *re
     jobq__action_skip(run, "cannot move job \"%.200s\": %s", id, reason);
 }
 
-/* Frees the pass. With `reports_refusals`, it first reports the refused jobs as skipped. */
-static void end_pass(move_pass *pass, bool reports_refusals)
+static void report_refusals(const move_pass *pass)
 {
     const candidate *jobs = candidates_of(pass);
 
-    for (size_t i = 0; reports_refusals && i < pass->count; i++)
+    for (size_t i = 0; i < pass->count; i++)
         if (jobs[i].refusal)
             report_skipped(pass->run, jobs[i].id, jobs[i].refusal);
+}
+
+static void free_pass(move_pass *pass)
+{
     jobq__buf_free(&pass->candidates);
     jobq__arena_free(&pass->strings);
     jobq__id_set_free(&pass->partial_groups);
@@ -210,7 +214,7 @@ static void end_pass(move_pass *pass, bool reports_refusals)
 /* ---- moving ---------------------------------------------------------------------------------- */
 
 /* Turns the store's result for one job into a refusal, or NULL if the job has moved. JOBQ_ENOTFOUND
- * means that it is no longer waiting, so it is assumed to be held. */
+ * means that it is no longer waiting, so it is assumed to be reserved. */
 static const char *explain_result(int result)
 {
     if (result == JOBQ_EEXISTS)
@@ -219,31 +223,61 @@ static const char *explain_result(int result)
     if (result == JOBQ_EPENDING)
         return "it shares its unique key with a job that must run before or after it; cancel one "
                "of them, or repeat this when the first has ended";
-    return result < 0 ? held_text : NULL;
+    return result < 0 ? reserved_text : NULL;
+}
+
+static bool can_share_batch(const candidate *a, const candidate *b)
+{
+    return a->is_dead == b->is_dead && strcmp(a->queue, b->queue) == 0;
 }
 
 /* Fills `batch` with the candidates for one store call, starting at the index *next, which it
- * advances. They share their source queue, and are all dead or all waiting. Jobs for which the
- * target has no room are refused. Returns the size of the batch. */
+ * advances. Jobs for which the target has no room are refused; cancelled jobs need none. Returns
+ * the size of the batch. */
 static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH])
 {
     size_t n = 0;
 
     for (; *next < pass->count && n < BATCH; ++*next) {
         candidate *job = &candidates_of(pass)[*next];
-        const bool fits = job->is_cancelled || (int64_t)n < pass->room;
+        const bool fits = job->is_cancelled || (int64_t)n < pass->target_room;
 
         if (job->refusal)
             continue;
-        if (n > 0 && (!fits || job->is_dead != batch[0]->is_dead ||
-                      strcmp(job->queue, batch[0]->queue) != 0))
-            break;
-        if (fits)
+        if (fits && (n == 0 || can_share_batch(job, batch[0])))
             batch[n++] = job;
+        else if (n > 0)
+            break; /* the job is considered again when this batch's use of room is known */
         else
             job->refusal = "the target queue is full; raise its capacity, or repeat this later";
     }
     return n;
+}
+
+/* A dry run asks the store until one job has passed, to learn whether the store supports moves.
+ * After that it assumes success, except for unique keys, which may be in use in the target. */
+static bool dry_run_needs_store(const move_pass *pass, candidate *const *batch, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (batch[i]->has_unique_key)
+            return true;
+    return pass->moved == 0;
+}
+
+static void record_results(move_pass *pass, candidate *const *batch, const int *results, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (results[i] == 0) {
+            pass->moved++;
+            if (!batch[i]->is_cancelled)
+                pass->target_room--;
+        } else if (results[i] == JOBQ_ENOTFOUND) {
+            pass->reserved++;
+            if (pass->run->action->dry_run)
+                continue; /* not reported, because a real move would wait for the job */
+        }
+        batch[i]->refusal = explain_result(results[i]);
+    }
 }
 
 /* Moves the jobs in one store call, and updates their refusals and the pass's counters. */
@@ -262,35 +296,20 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
                                 .fences = fences,
                                 .available_at_ms = times,
                                 .results = results};
-    /* A dry run calls the store only for its first batch, to learn whether the store supports
-     * moves, and for batches with unique keys, which may be in use in the target. */
-    bool needs_store = !change.dry_run || pass->moved == 0;
 
     for (size_t i = 0; i < n; i++) {
         ids[i] = jobq__slice_text(batch[i]->id);
         fences[i] = batch[i]->fence;
         times[i] = batch[i]->available_at_ms;
-        needs_store |= batch[i]->has_unique_key;
     }
 
-    if (needs_store) {
+    if (!change.dry_run || dry_run_needs_store(pass, batch, n)) {
         rc = jobq__store_change_queue(pass->store, &change);
         if (rc < 0)
             return jobq__count_if_failed(pass->run->queue, rc);
     }
 
-    for (size_t i = 0; i < n; i++) {
-        /* A dry run does not report a job that a worker has just taken. */
-        if (results[i] != JOBQ_ENOTFOUND || !change.dry_run)
-            batch[i]->refusal = explain_result(results[i]);
-        if (results[i] == JOBQ_ENOTFOUND)
-            pass->held++;
-        if (results[i] != 0)
-            continue;
-        pass->moved++;
-        if (!batch[i]->is_cancelled) /* cancelled jobs do not count towards a capacity */
-            pass->room--;
-    }
+    record_results(pass, batch, results, n);
     return jobq__action_count(pass->run, pass->moved - moved_before);
 }
 
@@ -299,36 +318,38 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
 static void drop_empty_source_groups(const move_pass *pass)
 {
     const candidate *jobs = candidates_of(pass);
-    const char *updated = "";
+    const char *cleaned_queue = "";
 
     for (size_t i = 0; i < pass->count; i++)
-        if (jobs[i].is_grouped && !jobs[i].refusal && strcmp(jobs[i].queue, updated) != 0) {
-            updated = jobs[i].queue;
-            jobq__coordinator_drop_empty_groups(pass->store, jobq__slice_text(updated));
+        if (jobs[i].has_group_state && !jobs[i].refusal &&
+            strcmp(jobs[i].queue, cleaned_queue) != 0) {
+            cleaned_queue = jobs[i].queue;
+            jobq__coordinator_drop_empty_groups(pass->store, jobq__slice_text(cleaned_queue));
         }
 }
 
-/* Checks, sorts and moves the candidates. If the action's time budget ends this early, the next
- * call must collect them again. To keep that below half of the total time, this continues for at
- * least as long as collecting them took. */
+static int read_target_room(move_pass *pass)
+{
+    const jobq_action *action = pass->run->action;
+    const int rc =
+        jobq__capacity_room(pass->store, jobq__slice_text(action->to), &pass->target_room);
+
+    if (action->dry_run) /* the jobs counted so far would have used up room */
+        pass->target_room -= action->affected;
+    return rc;
+}
+
+/* Moves the candidates in batches, until the time budget runs out. The next call must then collect
+ * the rest again, which is slow for a long queue. So if this call has taken 3 s to get here, it
+ * moves jobs for at least another 3 s, even beyond its budget. */
 static int move_candidates(move_pass *pass)
 {
     const jobq_action *action = pass->run->action;
     const bool may_stop = !action->dry_run && !action->ids;
-    int64_t now_ms, earliest_end_ms;
-    int rc;
+    const int64_t now_ms = jobq__clock_mono_ms();
+    const int64_t earliest_end_ms = now_ms + (now_ms - pass->run->started_ms);
+    int rc = 0;
 
-    if (pass->count == 0)
-        return 0;
-    remove_duplicates(pass);
-    rc = refuse_unmovable_groups(pass);
-    rc = rc < 0 ? rc : jobq__capacity_room(pass->store, jobq__slice_text(action->to), &pass->room);
-    if (action->dry_run) /* the jobs that it has counted so far would have used up room */
-        pass->room -= action->affected;
-    qsort(pass->candidates.p, pass->count, sizeof(candidate), compare_run_order);
-
-    now_ms = jobq__clock_mono_ms();
-    earliest_end_ms = now_ms + (now_ms - pass->run->started_ms);
     for (size_t next = 0; next < pass->count && rc == 0;) {
         candidate *batch[BATCH];
         const size_t n = fill_batch(pass, &next, batch);
@@ -341,10 +362,21 @@ static int move_candidates(move_pass *pass)
     return rc;
 }
 
-static int apply_pass(move_pass *pass)
+/* Steps 2 and 3 of a pass. */
+static int check_and_move(move_pass *pass)
 {
-    const int rc = move_candidates(pass);
+    int rc;
 
+    if (pass->count == 0)
+        return 0;
+    remove_duplicates(pass);
+    rc = refuse_unmovable_groups(pass);
+    rc = rc < 0 ? rc : read_target_room(pass);
+    if (rc != 0)
+        return rc;
+
+    qsort(pass->candidates.p, pass->count, sizeof(candidate), compare_run_order);
+    rc = move_candidates(pass);
     if (rc == 0 && !pass->run->action->dry_run)
         drop_empty_source_groups(pass);
     return rc;
@@ -381,8 +413,10 @@ int jobq__move_ids(jobq__action_run *run)
 
     for (size_t i = 0; i < action->id_count && rc == 0; i++)
         rc = add_by_id(&pass, action->ids[i] ? action->ids[i] : "");
-    rc = rc < 0 ? rc : apply_pass(&pass);
-    end_pass(&pass, /* reports_refusals */ rc == 0);
+    rc = rc < 0 ? rc : check_and_move(&pass);
+    if (rc == 0)
+        report_refusals(&pass);
+    free_pass(&pass);
     return rc < 0 ? rc : jobq__action_result(action);
 }
 
@@ -391,25 +425,28 @@ int jobq__move_ids(jobq__action_run *run)
 /* Where the next call continues if the action's time budget runs out. */
 typedef struct {
     int64_t empty_passes;              /* in a row */
-    int64_t waited_ms;                 /* for held jobs */
+    int64_t waited_ms;                 /* for reserved jobs */
     char queue[JOBQ_SCAN_CURSOR_SIZE]; /* the current source; they are visited in name order */
-} progress;
+} move_progress;
 
-/* Applies the filter, and returns 1 for a match, 0 or an error code. It also notes the groups that
- * cannot move as a whole, because a job is in progress or does not match. Jobs that were pushed
- * after the action began need not match. */
-static int select_job(void *context, const jobq_info *info)
+/* Whether this job keeps its group from moving as a whole, because it is in progress or the filter
+ * leaves it out. Being left out does not count for a job that was pushed after the action began. */
+static bool splits_group(const jobq_record *job, bool matches_filter, int64_t action_began_ms)
+{
+    const bool group_awaits_its_retry = job->admission == JOBQ_ADMISSION_ORDERED;
+
+    if (job->state == JOBQ_RESERVED || group_awaits_its_retry)
+        return true;
+    return !matches_filter && job->enqueued_at_ms <= action_began_ms;
+}
+
+/* Called for each scanned job. Returns 1 if it matches the filter, 0 if not, or an error code. */
+static int filter_and_note_partial_group(void *context, const jobq_info *info)
 {
     move_pass *pass = context;
-    const jobq_record *job = info->record;
     const int matches = jobq__selection_matches(&pass->run->selection, info, pass->store);
-    /* JOBQ_ADMISSION_ORDERED marks a job that holds up its ordered group while it awaits a
-     * retry. */
-    const bool is_in_progress =
-        job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
-    const bool stays_behind = !matches && job->enqueued_at_ms <= pass->run->selection.until_ms;
 
-    if (info->group.p && (is_in_progress || stays_behind) &&
+    if (info->group.p && splits_group(info->record, matches != 0, pass->run->selection.until_ms) &&
         jobq__id_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
@@ -449,36 +486,36 @@ static int collect_matches(move_pass *pass, const char *queue)
         selection.states |= JOBQ__ONLY_RESERVED;
     selection.filter.queue = queue;
     selection.needs_only_ids = true;
-    selection.selects = select_job;
+    selection.selects = filter_and_note_partial_group;
     selection.context = pass;
     return jobq__action_scan(pass->run, &selection, /* has_budget */ false, cursor,
                              add_unless_running, pass);
 }
 
-/* Updates `at` after a pass, and returns whether another must follow. If only held jobs remain, it
- * sleeps for POLL_MS first. */
-static bool prepare_next_pass(const move_pass *pass, progress *at, int64_t started_ms)
+/* Updates `progress` after a pass, and returns whether another must follow. If only reserved jobs
+ * remain, it sleeps for POLL_MS first. */
+static bool prepare_next_pass(const move_pass *pass, move_progress *progress, int64_t started_ms)
 {
     if (pass->run->action->dry_run)
         return false;
-    if (pass->moved + pass->held == 0)
-        return ++at->empty_passes < EMPTY_PASSES;
+    if (pass->moved + pass->reserved == 0)
+        return ++progress->empty_passes < EMPTY_PASSES;
 
-    at->empty_passes = 0;
+    progress->empty_passes = 0;
     if (pass->moved > 0) {
-        at->waited_ms = 0;
+        progress->waited_ms = 0;
         return true;
     }
-    if (at->waited_ms >= MAX_WAIT_MS)
+    if (progress->waited_ms >= MAX_WAIT_MS)
         return false;
-    at->waited_ms += jobq__clock_mono_ms() - started_ms + POLL_MS;
+    progress->waited_ms += jobq__clock_mono_ms() - started_ms + POLL_MS;
     jobq__fd_wait(/* only sleep */ -1, POLL_MS);
     return true;
 }
 
-/* Runs the passes over at->queue. Sets *is_unfinished_out if the time budget has run out before the
- * last one. */
-static int move_from_queue(jobq__action_run *run, progress *at, bool *is_unfinished_out)
+/* Runs the passes over progress->queue. Sets *is_unfinished_out if the time budget has run out
+ * before the last one. */
+static int move_from_queue(jobq__action_run *run, move_progress *progress, bool *is_unfinished_out)
 {
     bool repeats;
     int rc;
@@ -487,14 +524,16 @@ static int move_from_queue(jobq__action_run *run, progress *at, bool *is_unfinis
         const int64_t started_ms = jobq__clock_mono_ms();
         move_pass pass = {.run = run, .store = run->queue->store};
 
-        rc = collect_matches(&pass, at->queue);
-        rc = rc < 0 ? rc : apply_pass(&pass);
-        repeats = rc >= 0 && prepare_next_pass(&pass, at, started_ms);
-        end_pass(&pass, /* reports_refusals */ rc >= 0 && !repeats);
+        rc = collect_matches(&pass, progress->queue);
+        rc = rc < 0 ? rc : check_and_move(&pass);
+        repeats = rc >= 0 && prepare_next_pass(&pass, progress, started_ms);
+        if (rc >= 0 && !repeats)
+            report_refusals(&pass);
+        free_pass(&pass);
     } while (repeats && !jobq__action_is_out_of_time(run));
 
     if (!repeats)
-        at->empty_passes = at->waited_ms = 0;
+        progress->empty_passes = progress->waited_ms = 0;
     *is_unfinished_out = repeats;
     return rc < 0 ? rc : 0;
 }
@@ -508,27 +547,28 @@ static bool is_source(const jobq__action_run *run, const char *queue)
 
 int jobq__move_matches(jobq__action_run *run)
 {
-    progress at = {0};
-    int64_t *const numbers[] = {&at.empty_passes, &at.waited_ms};
+    move_progress progress = {0};
+    int64_t *const cursor_fields[] = {&progress.empty_passes, &progress.waited_ms};
     jobq__names queues = {0};
     bool has_begun = false, is_unfinished = false;
-    int rc = jobq__action_restore(run, numbers, JOBQ_ARRAY_LENGTH(numbers), at.queue);
+    int rc =
+        jobq__action_restore(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields), progress.queue);
 
     rc = rc < 0 ? rc : jobq_queue_names(run->queue, &queues.names, &queues.count);
     for (size_t i = 0; i < queues.count && rc == 0 && !is_unfinished; i++) {
-        if (strcmp(queues.names[i], at.queue) < 0 || !is_source(run, queues.names[i]))
+        if (strcmp(queues.names[i], progress.queue) < 0 || !is_source(run, queues.names[i]))
             continue;
-        jobq__format(at.queue, sizeof(at.queue), "%s", queues.names[i]);
+        jobq__format(progress.queue, sizeof(progress.queue), "%s", queues.names[i]);
         /* Each call works on at least one queue, so that it always makes progress. */
         if (has_begun && jobq__action_is_out_of_time(run))
             is_unfinished = true;
         else
-            rc = move_from_queue(run, &at, &is_unfinished);
+            rc = move_from_queue(run, &progress, &is_unfinished);
         has_begun = true;
     }
 
     if (is_unfinished)
-        jobq__action_save(run, numbers, JOBQ_ARRAY_LENGTH(numbers), at.queue);
+        jobq__action_save(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields), progress.queue);
     jobq_names_free(queues.names, queues.count);
     return rc < 0 ? rc : 0;
 }

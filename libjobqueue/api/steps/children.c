@@ -4,14 +4,13 @@
  * of a batch, one kind of "flow". In the flow's "summary" record, `created` is the number of
  * children, and `started` is how many of them have been pushed.
  *
- * The children are pushed in chunks, and the last chunk marks the flow as complete ("sealed"). A
- * worker that has lost the parent's lease may still be pushing while its successor does the same.
- * Each chunk is therefore stored under the queue's lock, and continues from the count in the
- * summary, so that no child is pushed twice. A chunk changes only the parent's queue. Children for
- * other queues are stored as events, which jobq__coordinator_catch_up forwards.
+ * The children are pushed in chunks, each in one transaction that locks the parent's queue. A chunk
+ * continues from `started`. No child is therefore pushed twice, even if the parent's lease has
+ * expired and a second worker is running it too.
  *
- * A parent that stops waiting "withdraws" (cancels) the flow. If the parent is retried, it reopens
- * the same flow with a higher "generation", and the dead children are retried.
+ * A transaction can change only that one queue. A child for another queue is stored as an event,
+ * which jobq__coordinator_catch_up then forwards. After an error (txn->error), a transaction writes
+ * nothing, so the functions here need not return at once.
  */
 #include "api/steps/children.h"
 
@@ -30,14 +29,14 @@ enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
 typedef struct {
     const jobq__children *children;
     /* Set by each store_chunk: */
-    bool is_sealed;  /* no children remain to be pushed */
-    bool has_events; /* the chunk has children for other queues */
-    bool must_retry; /* the reopened flow has dead children */
+    bool is_finished;  /* no children remain to be pushed */
+    bool must_forward; /* the chunk has children for other queues */
+    bool must_retry;   /* the reopened flow has dead children */
 } push_state;
 
 typedef struct {
-    jobq__event_list events;
-    jobq_slice ordered_group; /* caches read_ordered_group; NULL until it is needed */
+    jobq__event_list to_forward; /* the children for other queues */
+    jobq_slice ordered_group;    /* caches read_ordered_group; NULL until it is needed */
 } chunk;
 
 /* Copies the parent's context to the child, except for the keys that begin with "$", which describe
@@ -45,6 +44,7 @@ typedef struct {
  * without one that does not fit. */
 static void inherit_context(const jobq_job *parent, jobq_message *child_message)
 {
+    /* This copies "tracestate" only if the child has no trace of its own, so the loop skips it. */
     jobq__member_inherit_trace(parent, child_message);
     for (size_t i = 0; i < parent->header.context_count; i++) {
         const jobq__pair *pair = &parent->header.context[i];
@@ -74,6 +74,14 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
     return rc;
 }
 
+static void store_parent_description(jobq__txn *txn, jobq_slice flow, const jobq_job *parent)
+{
+    const jobq_slice key = jobq__flow_parent_key(txn, flow);
+
+    jobq__job_describe(jobq__txn_encoder(txn), parent, (jobq__stored_result){0});
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoder's bytes, with a checksum */
+}
+
 /* Returns the summary of a new flow, which the caller stores. Also writes a description of the
  * parent, lists the flow as unfinished, and sets a timer that checks that the parent still
  * waits. */
@@ -88,16 +96,16 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
         .keep_dead_ms = children->parent->policy.keep_dead_ms,
         .created = (int64_t)children->count,
         .created_at_ms = txn->now_ms};
-    const jobq_slice parent_key = jobq__flow_parent_key(txn, summary.id);
 
-    jobq__job_describe(jobq__txn_encoder(txn), children->parent, (jobq__stored_result){0});
-    jobq__txn_put(txn, parent_key, jobq__txn_sealed(txn));
+    store_parent_description(txn, summary.id, children->parent);
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
     jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);
     return summary;
 }
 
-/* Makes the flow run again for a parent that has been retried. */
+/* Makes the flow run again for a parent that has been retried. `generation` counts these
+ * reopenings. If the parent's earlier run stopped waiting, it has cancelled the children and set
+ * is_withdrawn. */
 static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
 {
     /* A child that has been asked to stop must be dead before it can be retried. */
@@ -108,8 +116,10 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     summary->state = JOBQ_FLOW_RUNNING;
     summary->retrying = summary->dead - summary->cancelled;
     summary->finished_at_ms = 0;
-    summary->is_sealed = summary->is_withdrawn = summary->is_reported = summary->cancels_hard =
-        false;
+    summary->is_sealed = false;
+    summary->is_withdrawn = false;
+    summary->is_reported = false; /* the parent must be given the outcomes again */
+    summary->cancels_hard = false;
     /* Have a worker look at the flow at once, because there may be no child left to trigger it. */
     jobq__parent_watch_after(txn, summary->id, 0);
 }
@@ -118,7 +128,7 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
  * "". */
 static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
 {
-    jobq_slice held = jobq__slice_text("");
+    jobq_slice ordered_group = jobq__slice_text("");
     jobq_batch found = {0};
     const int rc =
         jobq__store_find(txn->store, parent->queue, jobq__slice_text(parent->id), &found);
@@ -132,15 +142,16 @@ static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
 
         if (jobq__shared_rules_load(txn, &shared) &&
             jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)
-            held = group;
+            ordered_group = group;
     }
     jobq__batch_free(&found);
-    return held;
+    return ordered_group;
 }
 
 /* Fails the transaction if a child is in its parent's ordered group. The waiting parent keeps that
  * group's turn, so the child would never run. */
-static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group, chunk *current)
+static void reject_ordered_group_deadlock(jobq__txn *txn, const jobq_job *parent, jobq_slice group,
+                                          chunk *current)
 {
     if (!current->ordered_group.p)
         current->ordered_group = read_ordered_group(txn, parent);
@@ -152,50 +163,92 @@ static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group
                                             parent->id, (int)group.n, (const char *)group.p));
 }
 
+/* Returns the push of one child as bytes that the transaction owns. */
+static jobq_slice encode_child(jobq__txn *txn, const jobq__children *children, size_t index,
+                               jobq_push *push_out)
+{
+    const int rc = jobq__child_prepare(txn->store, children, index, push_out);
+
+    if (rc < 0)
+        jobq__txn_fail(txn, rc);
+    jobq__encode_push(jobq__txn_encoder(txn), push_out);
+    return jobq__txn_encoded(txn);
+}
+
 /* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
 static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary,
                         chunk *current)
 {
-    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_PUSH};
+    const size_t index = (size_t)summary->started++;
     jobq_push push = {0};
-    jobq__decoder in;
+    const jobq_slice encoded = encode_child(txn, children, index, &push);
+    jobq__decoder decoder;
 
-    jobq__txn_fail(txn,
-                   jobq__child_prepare(txn->store, children, (size_t)summary->started++, &push));
-    jobq__encode_push(jobq__txn_encoder(txn), &push);
-    event.data = jobq__txn_encoded(txn);
     if (txn->error)
         return 0;
 
-    in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
-    jobq__decode_push(&in, &push);
+    /* The strings of `push` point into the child's message, which may be used again before the
+     * commit. Decoding makes them point into `encoded` instead. */
+    decoder = jobq__decoder_of(encoded);
+    jobq__decode_push(&decoder, &push);
+
     jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
         if (push.group.n > 0)
-            check_group(txn, children->parent, push.group, current);
+            reject_ordered_group_deadlock(txn, children->parent, push.group, current);
         /* A queue that is full of waiting parents would otherwise deadlock. */
         push.ignore_capacity = true;
         jobq__txn_push(txn, &push);
     } else {
-        event.to = push.queue;
-        jobq__flow_event_encode(&current->events.events, &event);
-        current->events.count++;
+        const jobq__flow_event event = {
+            .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = encoded};
+
+        jobq__flow_event_encode(&current->to_forward.events, &event);
+        current->to_forward.count++;
     }
-    return event.data.n;
+    return encoded.n;
 }
 
-static void add_chunk(jobq__txn *txn, push_state *progress, jobq__flow_summary *summary)
+/* Adds as many children as fit into one transaction. Returns whether any must be forwarded. */
+static bool add_chunk(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary)
 {
     chunk current = {0};
     size_t bytes = 0;
+    bool must_forward;
 
     for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
                        summary->started < summary->created;
          n++)
-        bytes += add_child(txn, progress->children, summary, &current);
-    progress->has_events = current.events.count > 0;
-    jobq__event_list_append(&current.events, txn);
-    jobq__buf_free(&current.events.events);
+        bytes += add_child(txn, children, summary, &current);
+    must_forward = current.to_forward.count > 0;
+    jobq__event_list_append(&current.to_forward, txn);
+    jobq__buf_free(&current.to_forward.events);
+    return must_forward;
+}
+
+/* Fills `summary`. Returns false, and fails the transaction, if the stored one is unusable. */
+static bool load_or_begin_flow(jobq__txn *txn, const jobq__children *children,
+                               jobq__flow_summary *summary)
+{
+    const jobq_slice flow = children->flow;
+
+    if (!jobq__flow_exists(txn, flow)) {
+        if (children->generation > 0) /* the flow to reopen has expired */
+            jobq__txn_fail(txn, JOBQ_ENOTFOUND);
+        *summary = begin_flow(txn, children);
+        return true;
+    }
+    if (jobq__flow_summary_get(txn, flow, summary) && !summary->is_discarded &&
+        summary->created == (int64_t)children->count && summary->started >= 0)
+        return true;
+
+    jobq__txn_fail(txn,
+                   jobq__error_set(
+                       JOBQ_EPAYLOAD,
+                       "flow \"%.*s\", which has the child jobs of job \"%s\", " JOBQ__IS_UNREADABLE
+                       "; use \"retry --fresh\" to start the job again",
+                       (int)flow.n, (const char *)flow.p, children->parent->id));
+    return false;
 }
 
 /* One transaction: creates or reopens the flow if necessary, and pushes the next chunk of
@@ -203,52 +256,41 @@ static void add_chunk(jobq__txn *txn, push_state *progress, jobq__flow_summary *
 static void store_chunk(jobq__txn *txn, void *user_data)
 {
     push_state *progress = user_data;
-    const jobq_slice flow = progress->children->flow;
     jobq__flow_summary summary;
 
-    progress->has_events = false;
-    if (!jobq__flow_exists(txn, flow)) {
-        if (progress->children->generation > 0) /* the flow to reopen has expired */
-            jobq__txn_fail(txn, txn->error ? txn->error : JOBQ_ENOTFOUND);
-        summary = begin_flow(txn, progress->children);
-    } else if (!jobq__flow_summary_get(txn, flow, &summary) || summary.is_discarded ||
-               summary.created != (int64_t)progress->children->count || summary.started < 0) {
-        jobq__txn_fail(
-            txn, jobq__error_set(
-                     JOBQ_EPAYLOAD,
-                     "flow \"%.*s\", which has the child jobs of job \"%s\", " JOBQ__IS_UNREADABLE
-                     "; use \"retry --fresh\" to start the job again",
-                     (int)flow.n, (const char *)flow.p, progress->children->parent->id));
+    progress->must_forward = false;
+    if (!load_or_begin_flow(txn, progress->children, &summary))
         return;
-    }
     if (summary.generation < progress->children->generation)
         reopen_flow(txn, &summary, progress->children->generation);
     progress->must_retry = summary.retrying > 0;
 
-    /* A cancelled flow takes no more children, even if its summary is not sealed yet. */
-    progress->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
-    if (progress->is_sealed)
+    /* A cancelled flow takes no more children, even if some have not been pushed. */
+    progress->is_finished = summary.is_sealed || jobq__flow_is_stopped(&summary);
+    if (progress->is_finished)
         return;
 
-    add_chunk(txn, progress, &summary);
-    progress->is_sealed = summary.started == summary.created;
-    summary.is_sealed = progress->is_sealed;
+    progress->must_forward = add_chunk(txn, progress->children, &summary);
+    progress->is_finished = summary.started == summary.created;
+    summary.is_sealed = progress->is_finished; /* sealed = it has all its members */
     jobq__flow_summary_put(txn, &summary);
 }
 
 int jobq__children_push(jobq__store *store, const jobq__children *children)
 {
-    const jobq_slice home = children->parent->queue;
+    const jobq_slice parent_queue = children->parent->queue;
     push_state progress = {.children = children};
-    int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, home);
+    int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, parent_queue);
 
-    while (rc == 0 && !progress.is_sealed) {
-        rc = jobq__txn_run(store, home, store_chunk, &progress);
-        if (rc == 0 && progress.has_events)
-            jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
+    while (rc == 0 && !progress.is_finished) {
+        rc = jobq__txn_run(store, parent_queue, store_chunk, &progress);
+        if (rc == 0 && progress.must_forward)
+            jobq__coordinator_catch_up(store, parent_queue, /* timeout_ms */ 0);
     }
-    /* The dead children are taken from the flow's own list. The ids that the parent has stored may
-     * be wrong: an id depends on the child's queue, which a later run may have changed before the
-     * push. */
-    return rc == 0 && progress.must_retry ? jobq__flow_retry_dead(store, home, children->flow) : rc;
+    /* This retries by the flow's own list, not by the child ids that the parent has saved. An id
+     * depends on the child's queue. If the parent crashed after saving the ids, and its next run
+     * pushed a child to another queue, the saved id is wrong. */
+    return rc == 0 && progress.must_retry
+               ? jobq__flow_retry_dead(store, parent_queue, children->flow)
+               : rc;
 }

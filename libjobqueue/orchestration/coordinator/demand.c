@@ -2,24 +2,12 @@
  *
  * Connects the fetching of jobs with concurrency limits, rate limits and pauses.
  *
- * A job to which a limit applies is "blocked" until the coordinator (round.h) "admits" it, which
- * makes it ready. After each fetch, workers and jobq_queue_reserve ask this file two questions:
+ * A job to which a limit applies is "blocked" until the coordinator "admits" it, which makes it
+ * ready and sets its `admission`. After each fetch (a jobq_exchange), a worker asks this file:
  *
  * - How many blocked jobs should the coordinator admit now? That number is the "demand".
- * - Must a fetched job be blocked instead of started? Producers do not know the limits, so a job
- *   can be ready although a limit or pause applies to it.
- *
- * Other terms:
- *
- * - A "round" is one iteration of the coordinator.
- * - An "exchange" is the store call that fetches jobs and "settles" earlier ones, which means that
- *   it stores what becomes of them.
- * - A "group" is a set of jobs that share limits, such as those of one customer. Its jobs are
- *   blocked from their push on. A job without a group joins a hidden default group when it is first
- *   blocked.
- * - A "selector" is a job name, tag or argument that has a limit or pause (limits/selectors.h).
- * - A "lane" has the jobs of one group that match the same selectors. Its name is the group with
- *   those selectors as a suffix. The field `group` of a job holds that name.
+ * - Must a fetched job be blocked instead of started? A job with a group, such as a customer, is
+ *   blocked by its push. Other jobs are pushed as ready, because producers do not know the limits.
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -28,69 +16,98 @@
 
 enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
 
-/* Marks a fetched job that a pause or limit keeps from starting. */
-struct jobq__hold {
-    jobq_slice lane; /* in which the job waits if it has no group yet */
-};
+/* ---- how many jobs to admit ------------------------------------------------------------------ */
+
+static void count_fetched_job(jobq__queue_demand *counts, const jobq_record *record,
+                              uint8_t queue_flags)
+{
+    counts->fetched++;
+    if (record->admission)
+        return;
+    counts->unadmitted++;
+    if (jobq__job_must_block(record, queue_flags))
+        counts->to_block++;
+}
+
+/* Returns the demand of a queue that may still have ready jobs. Blocked jobs must not starve behind
+ * a stream of jobs that need no admission: if 10 such jobs were fetched, 10 blocked jobs are
+ * admitted. If the whole queue has a limit, every job needs an admission, so none is owed a
+ * turn. */
+static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
+{
+    return queue_flags & JOBQ_QUEUE_LIMITED ? 0 : unadmitted;
+}
+
+/* Returns the lowest priority worth admitting after a full fetch. If the queue's `last` fetched job
+ * has priority 5 and no group, more jobs like it may be ready. A job of priority 4 would then
+ * occupy a place in its limit while it waits behind them. */
+static uint8_t min_priority_to_admit(const jobq_record *last)
+{
+    return last && !jobq__group_is_visible(last->group) ? last->priority : 0;
+}
 
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)
 {
     const jobq_record *record = exchange->out->first;
     size_t total_fetched = 0;
 
-    /* The records are in the order of their queues. */
+    /* A fetch empties one queue after another until it has `want` jobs. */
     for (size_t i = 0; i < exchange->queue_count; i++) {
         const jobq_record *last = NULL;
 
         out[i] = (jobq__queue_demand){0};
-        for (; record && jobq__slice_equal(record->queue, exchange->queues[i]);
-             record = record->next) {
+        while (record && jobq__slice_equal(record->queue, exchange->queues[i])) {
+            count_fetched_job(&out[i], record, exchange->status[i].flags);
             last = record;
-            out[i].fetched++;
-            out[i].unadmitted += !record->admission;
-            out[i].to_block +=
-                !record->admission && jobq__job_must_block(record, exchange->status[i].flags);
+            record = record->next;
         }
         total_fetched += out[i].fetched;
-        /* If the fetch is not full yet, this queue has run out of ready jobs, so enough are
-         * admitted for two more fetches. Otherwise, one is admitted for each fetched job that
-         * needed no admission, so that a stream of those cannot starve the blocked jobs. Under a
-         * limit of the whole queue, there are no such jobs. */
-        if (total_fetched < exchange->want)
-            out[i].demand = 2 * exchange->want;
-        else if (!(exchange->status[i].flags & JOBQ_QUEUE_LIMITED))
-            out[i].demand = out[i].unadmitted;
 
-        /* If a job without a group has filled the fetch, more of its priority may be ready. A job
-         * of a lower priority could not start before them, so it should not be admitted. */
-        if (total_fetched >= exchange->want && last && !jobq__group_is_visible(last->group))
-            out[i].min_priority = last->priority;
+        if (total_fetched < exchange->want) {
+            /* This queue has run out of ready jobs. Admit enough for two more fetches. */
+            out[i].demand = 2 * exchange->want;
+        } else {
+            out[i].demand = demand_for_fairness(out[i].unadmitted, exchange->status[i].flags);
+            out[i].min_priority = min_priority_to_admit(last);
+        }
     }
 }
 
+/* Whether a run of the coordinator (a round) could change anything.
+ *
+ * The last round may have stored a cutoff priority. A cutoff of 5 means that it has admitted all
+ * that it could from priority 5 up, and nothing below. With a min_priority of 3, a new round may
+ * admit more jobs. With 7, it may revoke admissions. With 5, it has nothing to do. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {
-    /* The high bits of the flags are a min_priority for which the last round left nothing to do, or
-     * 0. If they are 5, all admitted jobs have a priority of at least 5, and all that could still
-     * be admitted have less. Only a lower min_priority then lets a round admit a job, and only a
-     * higher one lets it revoke an admission (block the job again). */
-    const int handled_priority = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT;
+    const int cutoff = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT; /* 0 = none */
     const bool is_due = status->due_at_ms > 0 && status->due_at_ms <= now_ms;
     const bool may_admit = demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE &&
-                           (handled_priority == 0 || min_priority < handled_priority);
-    const bool may_revoke =
-        status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > handled_priority;
+                           (cutoff == 0 || min_priority < cutoff);
+    const bool may_revoke = status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > cutoff;
 
     return is_due || may_admit || may_revoke;
 }
 
-/* Whether a fetched job that matches `selectors` must not start. That is so if it is paused, or if
- * its lane lacks one of the selectors, because it has then not been counted towards that limit.
- * This also applies to admitted jobs, since the rules may have changed. */
+/* ---- limits and pauses of particular jobs ---------------------------------------------------- */
+
+/* A "selector" is a job name, tag or argument that has a limit or pause. Blocked jobs wait in
+ * "lanes", one for each combination of group and selectors. For example, if the job name SendMail
+ * has a limit, the SendMail jobs of customer 42 have a lane of their own. record->group is the
+ * lane's name: the group (or JOBQ__DEFAULT_GROUP), with the selectors as a suffix. */
+
+/* Marks a fetched job as "held": the worker must block it because of a selector or pause. */
+struct jobq__hold {
+    jobq_slice lane; /* where the job will wait, unless it has a lane already */
+};
+
+/* Whether a fetched job that matches `selectors` must not start. Admitted jobs are checked too,
+ * because a limit or pause may have been added since their admission. */
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
                     const jobq_record *record, jobq_slice selectors)
 {
+    /* A job has been counted only against the limits of the selectors in its lane's name. */
     if (!jobq__selectors_include(jobq__lane_suffix(record->group), selectors))
         return true;
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
@@ -152,6 +169,8 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch)
     return rc;
 }
 
+/* ---- blocking fetched jobs ------------------------------------------------------------------- */
+
 /* Returns the lane to give a job when it is blocked. For a job that already has one, the result is
  * a NULL slice, which keeps that lane. The coordinator moves the job later if necessary. */
 static jobq_slice new_lane_if_blocked(const jobq_record *record)
@@ -180,13 +199,15 @@ bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
 
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags)
 {
-    jobq_settlement *next = jobq_batch_alloc(fetch->out, fetch->out->count * sizeof(*next));
+    jobq_settlement *const settlements =
+        jobq_batch_alloc(fetch->out, fetch->out->count * sizeof(*settlements));
+    jobq_settlement *next = settlements;
     jobq_exchange exchange = {.worker = fetch->worker,
                               .lease_ms = fetch->lease_ms,
-                              .settle = next,
+                              .settle = settlements,
                               .settle_count = fetch->out->count};
 
-    if (!next)
+    if (!settlements)
         return jobq__error_nomem();
     for (const jobq_record *record = fetch->out->first; record; record = record->next) {
         const bool block = jobq__job_must_block(record, queue_flags);
@@ -201,8 +222,32 @@ int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t qu
     return jobq__store_exchange(store, &exchange);
 }
 
-/* Fetches a large batch only to give it back, which blocks the jobs that must wait. Returns 1 if
- * most of them were held, so that another batch is worthwhile, and otherwise 0 or an error code. */
+/* The metrics count a push when the job is first fetched, so every fetch must do this. `fence`
+ * numbers a job's deliveries. */
+static void count_pushes(jobq__metrics_buffer *metrics, jobq_slice queue,
+                         const jobq_exchange *fetch)
+{
+    for (const jobq_record *record = fetch->out->first; record; record = record->next)
+        if (record->fence == 1)
+            jobq__metrics_count_push(metrics, queue, record->enqueued_at_ms, fetch->now_ms);
+}
+
+static bool is_mostly_held(const jobq_batch *batch)
+{
+    size_t held = 0, others = 0;
+
+    for (const jobq_record *record = batch->first; record; record = record->next) {
+        if (record->hold)
+            held++;
+        else
+            others++;
+    }
+    return held > others;
+}
+
+/* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.
+ * This fetches a large batch just to block the jobs that must wait, and requeues the rest. Returns
+ * 1 if another batch is worthwhile, and otherwise 0 or an error code. */
 int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
                            jobq_slice queue, jobq__metrics_buffer *metrics)
 {
@@ -217,22 +262,15 @@ int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_
                            .want_bytes = BLOCK_BATCH_BYTES,
                            .out = &batch};
     int rc = jobq__store_exchange(store, &fetch);
-    size_t held = 0, others = 0;
+    bool should_repeat = false;
 
     if (rc >= 0)
         rc = jobq__match_rules(store, &fetch);
-    for (const jobq_record *record = batch.first; rc == 0 && record; record = record->next) {
-        if (record->hold)
-            held++;
-        else
-            others++;
-        /* The metrics count a push at the job's first delivery. `fence` numbers the deliveries. */
-        if (record->fence == 1)
-            jobq__metrics_count_push(metrics, queue, record->enqueued_at_ms, fetch.now_ms);
-    }
-
-    if (rc == 0 && batch.first)
+    if (rc == 0 && batch.first) {
+        should_repeat = is_mostly_held(&batch);
+        count_pushes(metrics, queue, &fetch);
         rc = jobq__return_jobs(store, &fetch, status.flags);
+    }
     jobq__batch_free(&batch);
-    return rc < 0 ? rc : held > others;
+    return rc < 0 ? rc : should_repeat;
 }

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The main loop of the master, the process that supervises a pool. It forks the dispatcher (which
- * makes the store calls) and the children (which run handlers), then handles signals, enforces
- * timeouts and replaces dead processes. Each child occupies one slot of the shared memory. The loop
- * returns when all job outcomes are stored (`dispatcher_done`) and every process has been reaped.
- * The watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
+ * The main loop of the master, the parent process of a worker pool:
  *
- * With the option `preload`, children inherit the loaded application. Without it, each executes the
- * command again. A master is `supervised` if a further process above it starts and restarts the
- * pool (pools/supervisor.h). `hooks` are callbacks of the PHP or Python binding.
+ *     supervisor (optional)   starts and restarts whole pools (pools/supervisor.h)
+ *       master                handles signals, enforces timeouts and replaces dead processes
+ *         dispatcher          makes the store calls
+ *         children            run the handlers
+ *
+ * A pool's processes share memory: one control block, and one slot for each child. The loop returns
+ * when all job outcomes are stored (`dispatcher_done`) and every process has been reaped. It sleeps
+ * between iterations, until the earliest time that was passed to jobq__master_wake_by().
+ *
+ * `hooks` are callbacks of the PHP or Python binding.
  */
 #include "worker/master/master.h"
 
@@ -96,6 +99,7 @@ static pid_t fork_with_signals_blocked(jobq_worker *worker)
     return pid;
 }
 
+/* The dispatcher must keep extending its watchdog deadline, or the master kills it as hung. */
 static int fork_dispatcher(jobq__master *master)
 {
     const bool restarted = atomic_fetch_add(&master->control_block->dispatcher_starts, 1) > 0;
@@ -135,6 +139,24 @@ static void restart_dispatcher_if_due(jobq__master *master)
     }
 }
 
+/* Runs in a newly forked child. With the option `preload`, the child keeps the application that the
+ * master has loaded. Without it, the child executes the command again, and maps the shared memory
+ * from the file spawn_fd. */
+static void become_child(jobq__master *master, uint32_t slot_index, jobq__pipes *output_pipes)
+{
+    const bool preload = master->worker->run_conf->s.preload;
+
+    if (preload) {
+        if (master->spawn_fd >= 0)
+            close(master->spawn_fd);
+        jobq__connections_detach(master->worker);
+    } else {
+        jobq__connections_close_on_exec(master->worker);
+    }
+    jobq__capture_redirect(master->capture, output_pipes);
+    jobq__child_begin(master->worker, slot_index, preload ? -1 : master->spawn_fd);
+}
+
 /* Returns JOBQ_ROLE_CHILD in the child and JOBQ_ROLE_MASTER in the parent. */
 static int fork_child(jobq__master *master, uint32_t i)
 {
@@ -148,16 +170,7 @@ static int fork_child(jobq__master *master, uint32_t i)
     jobq__capture_open(master->capture, &pipes);
     pid = fork_with_signals_blocked(master->worker);
     if (pid == 0) {
-        const bool preload = master->worker->run_conf->s.preload;
-
-        if (preload && master->spawn_fd >= 0)
-            close(master->spawn_fd);
-        if (preload)
-            jobq__connections_detach(master->worker);
-        else
-            jobq__connections_close_on_exec(master->worker);
-        jobq__capture_redirect(master->capture, &pipes);
-        jobq__child_begin(master->worker, i, preload ? -1 : master->spawn_fd);
+        become_child(master, i, &pipes);
         return JOBQ_ROLE_CHILD;
     }
 
@@ -176,10 +189,21 @@ static int fork_child(jobq__master *master, uint32_t i)
     return JOBQ_ROLE_MASTER;
 }
 
-/* Returns how many children to fork now, which is zero or negative if there are enough. A child
- * that is about to exit (`leaving`) is replaced in advance, as long as there are at most twice as
- * many children as the pool's size. Children that were told to exit, as by autoscaling, do not
- * count. */
+/* Whether the child was killed, exits after its current job, or is about to be recycled. */
+static bool is_leaving(const jobq__child_process *child, const jobq__slot *slot)
+{
+    return child->killed || atomic_load(&slot->retiring) || atomic_load(&slot->recycle_due);
+}
+
+/* `spare` is 1 while all children are busy and another is needed to run event listeners. */
+static int64_t wanted_pool_size(const jobq__control_block *control_block)
+{
+    return atomic_load(&control_block->processes) + atomic_load(&control_block->spare);
+}
+
+/* Returns how many children to fork now, which is zero or negative if there are enough. Leaving
+ * children are replaced in advance, up to a total of twice the pool's size. Children that were told
+ * to exit, as by autoscaling, do not count. */
 static int64_t count_missing_children(const jobq__master *master)
 {
     int64_t active = 0, leaving = 0, size;
@@ -189,16 +213,15 @@ static int64_t count_missing_children(const jobq__master *master)
 
         if (!master->children[i].pid || atomic_load(&slot->exit_requested))
             continue;
-        if (master->children[i].killed || atomic_load(&slot->retiring) ||
-            atomic_load(&slot->recycle_due))
+        if (is_leaving(&master->children[i], slot))
             leaving++;
         else
             active++;
     }
-    /* The dispatcher lowers the size before it removes a child, so the size is read last. */
-    size =
-        atomic_load(&master->control_block->processes) + atomic_load(&master->control_block->spare);
-    return leaving > size ? 2 * size - leaving - active : size - active;
+    /* To scale down, the dispatcher lowers the size and then tells a child to exit. If the size
+     * were read before the loop, that child could appear to be missing. */
+    size = wanted_pool_size(master->control_block);
+    return jobq__min(size - active, 2 * size - (active + leaving));
 }
 
 /* Returns JOBQ_ROLE_CHILD in each new child and JOBQ_ROLE_MASTER in the parent. */
@@ -209,7 +232,7 @@ static int fork_missing_children(jobq__master *master)
     for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
         if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
             break;
-        if (master->now_ms < master->fork_at_ms) {
+        if (master->now_ms < master->fork_at_ms) { /* backing off after failed starts */
             jobq__master_wake_by(master, master->fork_at_ms);
             break;
         }
@@ -217,7 +240,7 @@ static int fork_missing_children(jobq__master *master)
             atomic_load(&jobq__master_slot(master, i)->state) != JOBQ__SLOT_FREE)
             continue;
         if (!jobq__master_recycle_before_fork(master))
-            break;
+            break; /* the whole pool is about to exit, for example after a deployment */
         if (fork_child(master, i) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
         missing--;
@@ -238,14 +261,16 @@ static bool is_busy(const jobq__master *master)
     return false;
 }
 
-/* Polls every 50 ms while jobs run. Otherwise the master sleeps longer, and a child wakes it on
- * starting a job that has a timeout. */
+/* Sleeps until the next iteration, and meanwhile logs the output of the other processes. While jobs
+ * run, the sleep lasts at most JOBQ__TICK_MS. An idle master sleeps longer and sets
+ * master_sleeping, which asks a child to wake it on starting a job that has a timeout. */
 static void wait_for_events(jobq__master *master)
 {
     const int fds[] = {jobq__signals_fd(), master->shared->master_wakeup[0]};
     const int64_t now_ms = jobq__clock_mono_ms();
     int64_t wait_ms = master->wake_ms - now_ms;
 
+    /* The flag is set before is_busy(), so that a job which starts in between is not missed. */
     atomic_store(&master->control_block->master_sleeping, wait_ms > JOBQ__TICK_MS);
     if (wait_ms > JOBQ__TICK_MS && is_busy(master)) {
         atomic_store(&master->control_block->master_sleeping, 0);
@@ -354,9 +379,7 @@ static size_t max_result(const jobq_worker *worker)
     return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
 }
 
-/* Sets up the shared memory and the log, checks that forking is safe, and forks the dispatcher. The
- * loop forks the children. */
-static int start_pool(jobq__master *master)
+static int create_slots(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
     int rc = jobq__shared_new(&worker->shared, max_pool_size(worker),
@@ -370,18 +393,27 @@ static int start_pool(jobq__master *master)
     memcpy(master->control_block->worker_id, worker->id, sizeof(worker->id));
     atomic_store(&master->control_block->processes, (uint32_t)worker->run_conf->s.processes);
     master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
-    if (!master->children)
-        return jobq__error_nomem();
+    return master->children ? 0 : jobq__error_nomem();
+}
 
-    rc = jobq__logger_new(worker, &master->logger);
+/* Creates the logger, and the capture, which logs the stdout and stderr of the other processes. */
+static int open_log(jobq__master *master)
+{
+    const int rc = jobq__logger_new(master->worker, &master->logger);
+
     if (rc < 0)
         return rc;
     if (master->supervised)
         jobq__logger_share(master->logger);
     jobq__logger_check_queues(master->logger);
-    rc = jobq__capture_new(master->shared, master->logger, &master->capture);
-    if (rc < 0)
-        return rc;
+    return jobq__capture_new(master->shared, master->logger, &master->capture);
+}
+
+/* Closes the store's connection, checks that forking is safe, and creates spawn_fd if needed. */
+static int prepare_to_fork(jobq__master *master)
+{
+    jobq_worker *worker = master->worker;
+    int rc;
 
     jobq_queue_disconnect(worker->queue);
     jobq__master_recycle_init(master);
@@ -390,15 +422,29 @@ static int start_pool(jobq__master *master)
     if (rc < 0)
         return rc;
     worker->master_pid = getpid();
-    /* A child that executes the command again needs a file from which to map the shared memory. */
+    /* With preload=auto, preloading may be turned off later, when the code has changed. */
     if (!worker->run_conf->s.preload || master->recycle.may_stop_preloading) {
         master->spawn_fd = jobq__spawn_prepare(worker);
         if (master->spawn_fd < 0)
             return master->spawn_fd;
     }
+    return 0;
+}
+
+/* Sets the pool up and forks the dispatcher. The loop forks the children. */
+static int start_pool(jobq__master *master)
+{
+    const jobq_worker *worker = master->worker;
+    int rc = create_slots(master);
+
+    rc = rc < 0 ? rc : open_log(master);
+    rc = rc < 0 ? rc : prepare_to_fork(master);
+    if (rc < 0)
+        return rc;
 
     begin_iteration(master);
-    /* The pool obeys only the restart requests that are newer than this mark. */
+    /* A mark is a reading of the store's counters of restart requests. The pool obeys only requests
+     * after restart_mark. seen_mark is the latest reading. */
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);

@@ -7,8 +7,9 @@
  * processes, reads the reports of the others (channel.h), and starts the pools that are due. A pool
  * that fails during startup ends the command. A later failure restarts it after a backoff.
  *
- * A pool has at most one current process. Those that it has replaced in a rolling restart may still
- * be finishing jobs. The "unnamed" pool is a single worker that has no configured name.
+ * A restart request normally ends the whole command. In a rolling restart, the supervisor instead
+ * starts a pool's new process while the old one finishes its jobs. Only the new one is then the
+ * pool's "current" process. The "unnamed" pool is a single worker that has no configured name.
  *
  * To a worker, SIGHUP means "finish the running jobs and exit for a restart". The service manager
  * is whatever has started this command, such as systemd. A release is the directory of one
@@ -66,7 +67,7 @@ typedef struct pool_state {
     int64_t backoff_ms;  /* the latest backoff */
     /* Of its last process. NO_EXIT_CODE while one runs or after a restart request. */
     int exit_code;
-    jobq_restart_mark seen; /* the restart requests that its next process must ignore */
+    jobq_restart_mark seen_restarts; /* the requests that its next process must ignore */
     /* A part of the worker id that all its processes share, so that a paused worker stays paused
      * after a restart. */
     uint32_t instance;
@@ -82,13 +83,13 @@ typedef struct {
     int64_t now_ms;
     int64_t start_count;      /* the number of processes started so far */
     int64_t pool_list_sender; /* the `number` of the process that sent the current list of pools */
-    bool rolling;             /* a pool has the option rolling_restart */
+    bool any_pool_rolling;    /* a pool has the option rolling_restart */
     bool paused, stopping;
     bool skip_next_stop_signal; /* set by fail_command(); see stop_all() */
     int exit_code;              /* of the command */
 
     /* --reload */
-    jobq__watch_list *files; /* NULL without --reload */
+    jobq__watch_list *watched_files; /* NULL without --reload */
     int64_t poll_at_ms;
     bool reload_pending; /* the previous poll found a change */
 } supervisor_state;
@@ -98,14 +99,31 @@ static bool is_unnamed(const pool_state *pool)
     return strcmp(pool->name, JOBQ__UNNAMED_POOL) == 0;
 }
 
-/* Sets when the pool's next process starts, and clears its exit code. Its current process, if any,
- * no longer belongs to the pool, but is left to finish. */
-static void detach_and_schedule(pool_state *pool, int64_t at_ms)
+static bool is_reload_mode(const supervisor_state *supervisor)
+{
+    return supervisor->watched_files != NULL;
+}
+
+/* A process sends its first report when it has loaded the application. */
+static bool has_worker_started(const pool_process *process)
+{
+    return process->subprocess.flags != 0;
+}
+
+/* Whether the process has reported that it takes no more jobs because of a restart request. */
+static bool is_draining_for_restart(const pool_process *process)
+{
+    return process->subprocess.flags & JOBQ__REPORT_REPLACED;
+}
+
+/* Makes the pool forget its process and exit code, and sets when its next process starts. A process
+ * that is still running is left to finish. */
+static void reset_pool(pool_state *pool, int64_t start_at_ms)
 {
     if (pool->current)
         pool->current->pool = NULL;
     pool->current = NULL;
-    pool->start_at_ms = at_ms;
+    pool->start_at_ms = start_at_ms;
     pool->exit_code = NO_EXIT_CODE;
 }
 
@@ -124,8 +142,8 @@ static void restart_all(supervisor_state *supervisor)
         if (pool->current) {
             pool->current->restarting = true;
             jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
-        } else if (pool->start_at_ms) {
-            detach_and_schedule(pool, supervisor->now_ms);
+        } else if (pool->start_at_ms != NOT_SCHEDULED) {
+            reset_pool(pool, supervisor->now_ms);
         }
     }
 }
@@ -153,20 +171,21 @@ static void exit_for_restart(supervisor_state *supervisor, const char *cause)
 
 static void enable_rolling_restart(supervisor_state *supervisor)
 {
-    if (!supervisor->rolling && !jobq__release_has_path())
+    if (!supervisor->any_pool_rolling && !jobq__release_has_path())
         jobq__logger_warning(supervisor->logger,
                              "a rolling restart needs the variable PWD, so a restart will end this "
                              "command instead. Set PWD to the working directory as the service "
                              "manager names it, including any symbolic link");
-    supervisor->rolling = true;
+    supervisor->any_pool_rolling = true;
 }
 
+/* SIGHUP restarts, SIGUSR2 pauses and SIGCONT resumes. */
 static void handle_signal(supervisor_state *supervisor, int signal_number)
 {
     if (jobq__is_stop_signal(signal_number)) {
         stop_all(supervisor, signal_number);
     } else if (signal_number == SIGHUP && !supervisor->stopping) {
-        if (supervisor->rolling)
+        if (supervisor->any_pool_rolling)
             restart_all(supervisor);
         else
             stop_all(supervisor, SIGTERM);
@@ -184,10 +203,11 @@ static void poll_files(supervisor_state *supervisor)
 {
     const char *path;
 
-    if (!supervisor->files || supervisor->stopping || supervisor->now_ms < supervisor->poll_at_ms)
+    if (!is_reload_mode(supervisor) || supervisor->stopping ||
+        supervisor->now_ms < supervisor->poll_at_ms)
         return;
     supervisor->poll_at_ms = supervisor->now_ms + TICK_MS;
-    path = jobq__watch_list_poll(supervisor->files);
+    path = jobq__watch_list_poll(supervisor->watched_files);
     if (path && !supervisor->reload_pending)
         jobq__logger_note(supervisor->logger, "%s has changed: restarting after the running jobs",
                           path);
@@ -217,7 +237,7 @@ static void remove_unlisted_pools(supervisor_state *supervisor, const char *name
                               pool->label);
         if (pool->current)
             jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
-        detach_and_schedule(pool, NOT_SCHEDULED);
+        reset_pool(pool, NOT_SCHEDULED);
         *pool = (pool_state){0};
     }
 }
@@ -225,11 +245,12 @@ static void remove_unlisted_pools(supervisor_state *supervisor, const char *name
 static void add_missing_pools(supervisor_state *supervisor, const char *names)
 {
     for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
-        pool_state added = {.start_at_ms = supervisor->now_ms,
-                            .exit_code = NO_EXIT_CODE,
-                            .instance = (uint32_t)jobq__rng_u64(),
-                            .seen = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
-                            .in_first_startup = supervisor->start_count == 0};
+        pool_state added = {
+            .start_at_ms = supervisor->now_ms,
+            .exit_code = NO_EXIT_CODE,
+            .instance = (uint32_t)jobq__rng_u64(),
+            .seen_restarts = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
+            .in_first_startup = supervisor->start_count == 0};
         pool_state *unused = find_pool(supervisor, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
@@ -243,44 +264,48 @@ static void add_missing_pools(supervisor_state *supervisor, const char *names)
     }
 }
 
-/* Called when a pool's process has stopped taking jobs because of a restart request. If rolling
- * restarts are off or impossible, the whole command exits. A pool with rolling_restart gets its
- * next process at once. In the remaining cases, plan_restart() schedules it when the old one has
- * exited. */
+/* Called when a pool's process is draining for a restart. If no pool uses rolling restarts, or PWD
+ * is unknown, the whole command exits. A pool with rolling_restart gets its next process at once.
+ * Other pools, and all pools under --reload, get theirs from plan_restart() after the exit. */
 static void handle_restart(supervisor_state *supervisor, pool_state *pool)
 {
-    if (supervisor->stopping || supervisor->files)
+    if (supervisor->stopping || is_reload_mode(supervisor))
         return;
-    if (!supervisor->rolling || !jobq__release_has_path())
+    if (!supervisor->any_pool_rolling || !jobq__release_has_path())
         exit_for_restart(supervisor, "restart requested");
     else if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
-        detach_and_schedule(pool, supervisor->now_ms);
+        reset_pool(pool, supervisor->now_ms);
 }
 
-/* Reads what a process has sent, and applies it: the list of configured pools, and its own
- * state. */
+/* A process reports the pools in the configuration that it has loaded, which a deployment may have
+ * changed. This adopts that list, unless a newer process has already sent one. */
+static void adopt_pool_list(supervisor_state *supervisor, const pool_process *process)
+{
+    const char *names = process->subprocess.pools;
+
+    if (!names[0] || process->number <= supervisor->pool_list_sender || supervisor->stopping)
+        return;
+    supervisor->pool_list_sender = process->number;
+    remove_unlisted_pools(supervisor, names);
+    add_missing_pools(supervisor, names);
+}
+
 static void handle_messages(supervisor_state *supervisor, pool_process *process)
 {
-    const jobq__subprocess *subprocess = &process->subprocess;
+    jobq__subprocess *subprocess = &process->subprocess;
 
-    jobq__subprocess_read(&process->subprocess);
-    /* Only the newest process's list counts, because an earlier one may have read an older
-     * configuration. */
-    if (subprocess->pools[0] && process->number > supervisor->pool_list_sender &&
-        !supervisor->stopping) {
-        supervisor->pool_list_sender = process->number;
-        remove_unlisted_pools(supervisor, subprocess->pools);
-        add_missing_pools(supervisor, subprocess->pools);
-    }
+    jobq__subprocess_read(subprocess); /* updates its `pools`, `flags` and `seen` */
+    adopt_pool_list(supervisor, process);
     if (subprocess->flags & JOBQ__REPORT_ROLLING)
         enable_rolling_restart(supervisor);
-    process->restarting |= (subprocess->flags & JOBQ__REPORT_REPLACED) != 0;
+    if (is_draining_for_restart(process))
+        process->restarting = true;
     if (!process->pool)
         return;
-    process->pool->seen = subprocess->seen;
+    process->pool->seen_restarts = subprocess->seen;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
         process->pool->in_first_startup = false;
-    if (subprocess->flags & JOBQ__REPORT_REPLACED)
+    if (is_draining_for_restart(process))
         handle_restart(supervisor, process->pool);
 }
 
@@ -293,6 +318,12 @@ static void handle_messages(supervisor_state *supervisor, pool_process *process)
 static bool ends_command(const supervisor_state *supervisor, const pool_state *pool)
 {
     return is_unnamed(pool) && !supervisor->processes && pool->exit_code != NO_EXIT_CODE;
+}
+
+static void keep_first_failure(supervisor_state *supervisor, int code)
+{
+    if (supervisor->exit_code == 0)
+        supervisor->exit_code = code;
 }
 
 static void fail_command(supervisor_state *supervisor, const pool_state *pool, const char *problem,
@@ -310,15 +341,16 @@ static void handle_failure(supervisor_state *supervisor, pool_state *pool, const
                            int code)
 {
     const int64_t doubled_ms = pool->backoff_ms ? 2 * pool->backoff_ms : RETRY_FIRST_MS;
+    const bool is_first_usage_error = code == EXIT_USAGE && supervisor->start_count <= 1;
 
     pool->exit_code = code;
     /* With --reload, the next edit may fix the failure. The exception is a usage error of the very
      * first process, which probably comes from the command line. */
-    if (supervisor->files && (code != EXIT_USAGE || supervisor->start_count > 1)) {
+    if (is_reload_mode(supervisor) && !is_first_usage_error) {
         jobq__logger_error(supervisor->logger, "%s: %s; waiting for a file change", pool->label,
                            cause);
-        detach_and_schedule(pool, AT_NEXT_RESTART);
-    } else if (ends_command(supervisor, pool)) {
+        reset_pool(pool, AT_NEXT_RESTART);
+    } else if (ends_command(supervisor, pool)) { /* start_due_pools() then stops the command */
         jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
     } else if (pool->in_first_startup) {
         fail_command(supervisor, pool, "cannot start", cause, code);
@@ -335,26 +367,27 @@ static void plan_restart(supervisor_state *supervisor, pool_state *pool,
                          const pool_process *process, int code)
 {
     const int64_t flags = process->subprocess.flags;
-    const bool worker_started = flags != 0;
+    const bool worker_started = has_worker_started(process);
     char cause[96];
 
     jobq__format(cause, sizeof(cause), "process %d exited with code %d%s",
                  (int)process->subprocess.pid, code,
                  worker_started ? "" : " before its worker started");
-    detach_and_schedule(pool, NOT_SCHEDULED);
+    reset_pool(pool, NOT_SCHEDULED);
     if (worker_started && (code == 0 || supervisor->now_ms - process->started_ms >= STABLE_MS))
         pool->backoff_ms = 0;
 
     if (process->restarting) {
         pool->start_at_ms = supervisor->now_ms;
     } else if (flags & JOBQ__REPORT_NO_STORE) {
-        /* A new process would inherit this one's environment, which may hold an old password. */
+        /* The store's password may have changed. A new process would inherit the supervisor's old
+         * environment, so the service manager must start the whole command again. */
         fail_command(supervisor, pool, "cannot use the store", cause, code);
     } else if (!worker_started || (code != 0 && pool->in_first_startup)) {
         handle_failure(supervisor, pool, cause, code ? code : 1);
     } else if (flags & JOBQ__REPORT_FINITE) {
         /* The worker was meant to end, as with --stop-when-empty, so it is not restarted. */
-        supervisor->exit_code = supervisor->exit_code ? supervisor->exit_code : code;
+        keep_first_failure(supervisor, code);
         pool->in_first_startup = false;
         if (code != 0)
             jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
@@ -376,12 +409,12 @@ static void handle_exit(supervisor_state *supervisor, pool_process *process, int
         return;
     }
     if (process->pool)
-        detach_and_schedule(process->pool, NOT_SCHEDULED);
+        reset_pool(process->pool, NOT_SCHEDULED);
     /* A process that ended or was killed while it was still loading has not run any jobs. */
-    if (code == 0 || !process->subprocess.flags || process->subprocess.killed)
+    if (code == 0 || !has_worker_started(process) || process->subprocess.killed)
         return;
     if (supervisor->stopping)
-        supervisor->exit_code = supervisor->exit_code ? supervisor->exit_code : code;
+        keep_first_failure(supervisor, code);
     else
         jobq__logger_error(supervisor->logger, "%s: the old process %d exited with code %d",
                            process->label, (int)process->subprocess.pid, code);
@@ -427,10 +460,11 @@ static void start_process(supervisor_state *supervisor, pool_state *pool)
     pool_process *process = jobq__zalloc(sizeof(*process));
     int rc;
 
-    detach_and_schedule(pool, NOT_SCHEDULED);
+    reset_pool(pool, NOT_SCHEDULED);
     if (process) {
-        process->subprocess = (jobq__subprocess){
-            .files = supervisor->files, .seen = pool->seen, .instance = pool->instance};
+        process->subprocess = (jobq__subprocess){.files = supervisor->watched_files,
+                                                 .seen = pool->seen_restarts,
+                                                 .instance = pool->instance};
         rc = jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused);
     } else {
         rc = jobq__error_nomem();
@@ -447,46 +481,58 @@ static void start_process(supervisor_state *supervisor, pool_state *pool)
     process->pool = pool;
     process->next = supervisor->processes;
     supervisor->processes = pool->current = process;
-    if (pool->in_first_startup || supervisor->files)
+    if (pool->in_first_startup || is_reload_mode(supervisor))
         return;
     jobq__logger_note(supervisor->logger, "starting %s as process %d, in %s", pool->label,
                       (int)process->subprocess.pid, jobq__release_directory());
 }
 
-/* Starts the pools that are due, or ends the command if it cannot or should not start them. Returns
- * whether any pool is going to start later. */
-static bool start_due_pools(supervisor_state *supervisor)
+static void start_pool_if_due(supervisor_state *supervisor, pool_state *pool)
 {
-    bool is_pending = false;
+    if (pool->start_at_ms == NOT_SCHEDULED || pool->start_at_ms > supervisor->now_ms)
+        return;
+    if (jobq__release_is_unreachable(&supervisor->release))
+        exit_for_restart(supervisor,
+                         "the release has changed, but PWD or the command line does not lead "
+                         "to the new one");
+    else
+        start_process(supervisor, pool);
+}
 
+/* Starts the pools that are due, or stops the command if its single worker has exited. */
+static void start_due_pools(supervisor_state *supervisor)
+{
     for (pool_state *pool = supervisor->pools;
          pool < supervisor->pools + JOBQ__POOLS_MAX && !supervisor->stopping; pool++) {
-        const bool is_due = pool->start_at_ms && pool->start_at_ms <= supervisor->now_ms &&
-                            !ends_command(supervisor, pool);
-
-        if (is_due && jobq__release_is_unreachable(&supervisor->release))
-            exit_for_restart(supervisor,
-                             "the release has changed, but PWD or the command line does not lead "
-                             "to the new one");
-        else if (is_due)
-            start_process(supervisor, pool);
+        if (!ends_command(supervisor, pool))
+            start_pool_if_due(supervisor, pool);
+        /* Checked again, because a failed start also counts as an exit. */
         if (ends_command(supervisor, pool)) {
             supervisor->exit_code = pool->exit_code;
             supervisor->stopping = true;
         }
-        is_pending |= pool->start_at_ms != NOT_SCHEDULED;
     }
-    return is_pending && !supervisor->stopping;
+}
+
+static bool will_start_a_pool(const supervisor_state *supervisor)
+{
+    if (supervisor->stopping)
+        return false;
+    for (size_t i = 0; i < JOBQ__POOLS_MAX; i++)
+        if (supervisor->pools[i].start_at_ms != NOT_SCHEDULED)
+            return true;
+    return false;
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static bool is_hung(const supervisor_state *supervisor, const pool_process *process)
 {
-    const int64_t silence_ms = process && process->subprocess.flags
-                                   ? supervisor->now_ms - process->subprocess.reported_ms
-                                   : 0;
+    int64_t silence_ms;
 
+    if (!process || !has_worker_started(process))
+        return false;
+    silence_ms = supervisor->now_ms - process->subprocess.reported_ms;
     return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.watchdog_ms;
 }
 
@@ -507,8 +553,6 @@ static void notify_systemd(supervisor_state *supervisor)
 static void run_loop(supervisor_state *supervisor)
 {
     for (;;) {
-        bool is_pending;
-
         supervisor->now_ms = jobq__clock_mono_ms();
         for (int signal_number; (signal_number = jobq__signals_next()) != 0;)
             handle_signal(supervisor, signal_number);
@@ -516,9 +560,9 @@ static void run_loop(supervisor_state *supervisor)
         reap(supervisor);
         for (pool_process *process = supervisor->processes; process; process = process->next)
             handle_messages(supervisor, process);
-        is_pending = start_due_pools(supervisor);
+        start_due_pools(supervisor);
         notify_systemd(supervisor);
-        if (!supervisor->processes && !is_pending)
+        if (!supervisor->processes && !will_start_a_pool(supervisor))
             return;
         jobq__logger_tick(supervisor->logger, supervisor->now_ms);
         jobq__fd_wait(jobq__signals_fd(), TICK_MS);
@@ -527,7 +571,7 @@ static void run_loop(supervisor_state *supervisor)
 
 int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out)
 {
-    supervisor_state supervisor = {.now_ms = jobq__clock_mono_ms(), .files = files};
+    supervisor_state supervisor = {.now_ms = jobq__clock_mono_ms(), .watched_files = files};
     int rc;
 
     rc = jobq__logger_new(NULL, &supervisor.logger);

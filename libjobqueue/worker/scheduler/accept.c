@@ -6,12 +6,12 @@
  * for example because it has expired or has no handler. The `disposition` of an ended job says what
  * to write to the store.
  *
- * Terms:
- * - A job's `record` is what the store returned. Its `delivery` is a summary in shared memory.
- * - A "hook" job runs the `failed` callback of a dead job.
- * - A "rescued" job was requeued because its worker died.
- * - A policy is "unresolved" until the application's resolver callback has supplied the job's
- *   handler (resolve.h).
+ * A job's `record` is what the store returned. Its `delivery` is the summary in shared memory that
+ * the process which runs the job reads. A "hook" job runs the `failed` callback of a dead job.
+ *
+ * If no handler is registered for a job's name, the application's resolver callback may supply one,
+ * with options of its own. The job is then checked twice: first with the worker's options (its
+ * policy is "unresolved"), and again in jobq__accept_resolved when the resolver has answered.
  */
 #include "worker/scheduler/accept.h"
 
@@ -38,8 +38,16 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
-/* Copies the record's fields into the delivery. For a job that has crashed before, this may also
- * read the store: crashes before the job's last saved step (a checkpoint) no longer count. */
+/* A handler can save checkpoints (steps), and crashes before the last one no longer count. This
+ * reads the job's steps from the store, and so first extends the time until the worker counts as
+ * hung. */
+static void discount_old_crashes(jobq__scheduler *scheduler, const jobq_record *record,
+                                 jobq_counters *counters)
+{
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    jobq__steps_correct_counters(scheduler->store, record, counters);
+}
+
 static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
                           const jobq_record *record)
 {
@@ -48,11 +56,9 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->name_n = copy_string(delivery->name, sizeof(delivery->name), record->name);
     delivery->token = record->token;
     delivery->counters = record->counters;
-    if (record->counters.crashes > 0) {
-        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        jobq__steps_correct_counters(scheduler->store, record, &delivery->counters);
-    }
-    delivery->was_rescued = record->was_rescued;
+    if (record->counters.crashes > 0)
+        discount_old_crashes(scheduler, record, &delivery->counters);
+    delivery->was_rescued = record->was_rescued; /* requeued because its worker died */
     delivery->fence = record->fence;
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;
@@ -60,11 +66,13 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
     delivery->admission = record->admission;
-    /* The outcome of such a job may affect other jobs, through a limit, a chain or a batch. */
+    /* Other jobs may wait for this one: in its group, or in its chain or batch (`journaled`). */
     delivery->is_coordinated = record->group.p || record->journaled;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
     delivery->delivered_mono_ms = scheduler->now_ms;
     delivery->waited_ms = jobq__metrics_wait_ms(record, delivery->delivered_at_ms);
+
+    /* Deliveries are reused, so clear what the previous job's run has left. */
     delivery->in_step = false;
     delivery->cause = (jobq__cause){0};
     delivery->number = 0;
@@ -92,8 +100,8 @@ static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *in
                                      "the job was written by a newer version of the library");
 }
 
-/* Ends a job without starting it. Unless `decided` is set, the retry policy later chooses the
- * disposition from the outcome. */
+/* Ends a job without starting it. `decided` means that the disposition is final. Otherwise the
+ * retry policy later chooses one from the outcome, as it does after a run. */
 static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
                        const jobq__start_rejection *rejection)
 {
@@ -134,8 +142,8 @@ static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Returns the number of crashes of a job whose last worker died, otherwise 0. `stalls` counts the
- * workers that died while they held the job without having reported it as running. */
+/* Returns the number of crashes of a job whose last worker died, otherwise 0. Such a job has
+ * was_rescued set, or a nonzero `stalls`, which also survives postpone_rescued(). */
 static int64_t crashes_if_rescued(const jobq__inflight *inflight)
 {
     const jobq_counters *counters = &inflight->delivery->counters;
@@ -150,15 +158,18 @@ static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *in
 {
     const int64_t crashes = crashes_if_rescued(inflight);
 
-    for (size_t i = 0; crashes > 0 && i < jobs->capacity; i++) {
+    if (crashes <= 0)
+        return false;
+    for (size_t i = 0; i < jobs->capacity; i++) {
         const jobq__inflight *other = &jobs->entries[i];
         const bool is_unfinished =
             other->phase == JOBQ__INFLIGHT_PREFETCHED || other->phase == JOBQ__INFLIGHT_ASSIGNED;
+        int64_t other_crashes;
 
         if (other == inflight || !is_unfinished)
             continue;
-        /* Two jobs with only one crash each may still run together. */
-        if (crashes_if_rescued(other) >= (crashes == 1 ? 2 : 1))
+        other_crashes = crashes_if_rescued(other);
+        if (other_crashes > 0 && (crashes >= 2 || other_crashes >= 2))
             return true;
     }
     return false;
@@ -179,21 +190,23 @@ static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Returns true, and fills `rejection`, if the job must not start: its chain or batch has stopped,
- * or the job is cancelled, expired, unreadable or out of attempts. `header_error` is 0 or the error
- * code from decoding its header. */
-static bool is_rejected(const jobq__inflight *inflight, int header_error,
-                        jobq__start_rejection *rejection)
+/* Returns whether the job passes the checks before a start, and fills `rejection` if it does not.
+ * `header_error` is 0 or the error code from decoding its header. */
+static bool passes_start_checks(const jobq__inflight *inflight, int header_error,
+                                jobq__start_rejection *rejection)
 {
     const jobq__delivery *delivery = inflight->delivery;
 
+    /* The job's chain or batch, if it has one, must not have stopped. */
     if (!jobq__member_may_start(inflight->record->flow_check, &delivery->policy,
                                 &delivery->counters, rejection))
-        return true;
+        return false;
+    /* The job must not be cancelled, expired, unreadable or out of attempts. */
     if (jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
                           inflight->cancel, header_error, rejection))
-        return false;
-    return !rejection->decided || !must_ask_resolver_first(inflight, rejection->disposition.reason);
+        return true;
+    /* A job that would be marked dead passes for now if its handler may allow more attempts. */
+    return rejection->decided && must_ask_resolver_first(inflight, rejection->disposition.reason);
 }
 
 /* Ends the job if it must not be passed to a handler. */
@@ -203,13 +216,13 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
     const jobq__delivery *delivery = inflight->delivery;
     jobq__start_rejection rejection;
 
-    if (is_rejected(inflight, header_error, &rejection))
+    if (!passes_start_checks(inflight, header_error, &rejection))
         reject_job(scheduler, inflight, &rejection);
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
         jobq__jobs_end(scheduler, inflight,
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
-        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE); /* discards it */
     else if (must_run_apart(scheduler->jobs, inflight))
         postpone_rescued(scheduler, inflight);
     else if (jobq__coordination_must_block(scheduler, inflight->record))
@@ -248,10 +261,27 @@ static void apply_policy_and_check(jobq__scheduler *scheduler, jobq__inflight *i
     jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(scheduler, &delivery->policy);
-    /* These flags say what must be written to the store before the job starts. */
+    /* Some starts, such as that of a final attempt, must first be recorded in the store. That
+     * depends on the handler's options, so it is not known yet for an unresolved policy. */
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
     end_unless_startable(scheduler, inflight, header_error);
+}
+
+/* Computes the policy from `conf`, the options of the registered handler. Without such a handler,
+ * it uses the resolver's answer for an earlier job with this name, or else the worker's options. */
+static void get_handler_policy(const jobq__scheduler *scheduler, const char *name,
+                               const jobq_conf *conf, jobq__policy *out)
+{
+    const jobq_worker *worker = scheduler->worker;
+    const jobq__policy *cached = conf ? NULL : jobq__resolve_lookup(scheduler, name);
+
+    if (cached) {
+        *out = *cached;
+        return;
+    }
+    jobq__policy_init(out, worker->run_conf, conf, NULL, 0);
+    out->unresolved = !conf && worker->has_resolver && worker->expects_resolved_options;
 }
 
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
@@ -260,7 +290,6 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     jobq__inflight *inflight = jobq__jobs_allocate(scheduler);
     jobq__delivery *delivery;
     const jobq_conf *conf;
-    const jobq__policy *resolved;
     jobq__policy policy;
 
     if (!inflight)
@@ -273,23 +302,20 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     inflight->cancel = record->cancel;
     fill_delivery(scheduler, delivery, record);
 
-    /* Without a registered handler, `handler` is -1 and `conf` is NULL. The resolver may then have
-     * supplied a policy already, for an earlier job with this name. */
+    /* Without a registered handler, `handler` is -1 and `conf` is NULL. */
     delivery->handler =
         jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
     delivery->concurrency = delivery->is_hook_job ? 1 : jobq__handler_concurrency(conf);
-    resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
-    jobq__policy_init(&policy, scheduler->worker->run_conf, conf, NULL, 0);
-    policy.unresolved =
-        !conf && scheduler->worker->has_resolver && scheduler->worker->expects_resolved_options;
+    get_handler_policy(scheduler, delivery->name, conf, &policy);
 
     jobq__jobs_add(scheduler, inflight);
     count_received(scheduler, delivery);
-    apply_policy_and_check(scheduler, inflight, resolved ? resolved : &policy);
+    apply_policy_and_check(scheduler, inflight, &policy);
     return inflight;
 }
 
+/* Caches the resolver's answer for a job name, and checks the waiting jobs of that name again. */
 void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                            const jobq__policy *policy)
 {

@@ -13,15 +13,17 @@
 
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    -- One of the STATE_* values in queries/common.sql. From FIRST_WORKER up, the job is reserved,
-    -- and the value is jobqueue_worker.worker.
+    -- 0 ready, 1 rescued (ready again after its worker died), 2 delayed, 3 done, 4 dead, 5
+    -- successor (see key_state), 6 blocked. From 16 up, the job is reserved, and the value is its
+    -- worker's key, jobqueue_worker.worker.
     state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
-    -- 2 * (9 - priority), plus 1 unless the job is admitted. Ascending order is delivery order.
-    -- MySQL reserves the name.
+    -- Jobs are delivered in ascending order of rank: by priority, and admitted jobs first. It is 2
+    -- * (9 - priority), plus 1 unless the job is admitted.
     `rank`          TINYINT NOT NULL DEFAULT 19,
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
-    -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
+    -- 1 if the job owns its unique_key. 2 if it is a successor: a job that was pushed while the
+    -- owner was reserved, and waits for the key. The owner then has has_successor set.
     key_state       TINYINT,
     has_successor   TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job has rows in jobqueue_attachment.
@@ -35,9 +37,10 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     category        TINYINT NOT NULL DEFAULT {CATEGORY_OTHER},
     -- How an admitted job counts against the limits (JOBQ_ADMISSION_* flags).
     admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 31),
-    -- 1 if the end of the job is reported in jobqueue_journal.
+    -- 1 if the end of the job is reported in jobqueue_journal, for its batch, chain or parent.
     journaled       TINYINT NOT NULL DEFAULT 0,
-    -- The push options `track` and `idempotent_for`. NULL means 0, and takes no space.
+    -- The push options `track` (keep the job's progress and result) and `idempotent_for` (how long
+    -- its id prevents duplicates). NULL means 0, and takes no space.
     tracked         TINYINT,
     dedup_ms        BIGINT,
     version         INT NOT NULL DEFAULT 1,
@@ -54,8 +57,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     suspensions     BIGINT NOT NULL DEFAULT 0,
     -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
-    -- How often the job was postponed because a worker had no handler for it. jobq_counters
-    -- describes the two times.
+    -- How often the job was postponed because a worker had no handler for it, when the current
+    -- period of such postponements began, and how long the earlier periods lasted.
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,
     snoozed_for     BIGINT NOT NULL DEFAULT 0,
@@ -80,16 +83,17 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),
     group_name      VARBINARY({LANE_MAX}),
-    -- Empty unless the job is blocked. Then it is the group's name followed by a zero byte, or the
-    -- name alone if the job goes ahead of the rest of its group. With this column, blocked jobs
-    -- need no index of their own, which all other jobs would have to update too.
+    -- Sorts blocked jobs by group within the index jobqueue_job_state, which saves a second index.
+    -- It is empty for other jobs. A blocked job of the group acme has acme plus a zero byte. A job
+    -- that must go to the front of that group has just acme, which sorts first.
     block_key       VARBINARY(255) NOT NULL DEFAULT '',
-    -- The name of the attachment whose writing ends the job's delay.
+    -- If the job is delayed to wait for a value, such as a signal from the application: the name of
+    -- that value in jobqueue_attachment. Writing the value ends the delay.
     awaited         VARBINARY(255),
     header          LONGBLOB,
     body            LONGBLOB,
     error           LONGBLOB,
-    -- Up to ten entries, each prefixed with its length (32 bits, big-endian).
+    -- Up to ten entries about past attempts, each prefixed with its 32-bit big-endian length.
     history         LONGBLOB,
     -- The job's progress or return value.
     result          LONGBLOB,
@@ -98,16 +102,17 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
     KEY jobqueue_job_due (due_state, due, seq, reason),
     KEY jobqueue_job_queue (queue, category, died_at, seq, reason),
-    -- A ready job with a block_key would be counted but never found.
+    -- Workers look for ready and rescued jobs only under the empty block_key.
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- Named values that are stored with a job, such as its saved progress and the signals sent to it. A
 -- foreign key would prevent TRUNCATE, so the statements that delete a job also delete these rows.
 --
--- A job's attachments lie between two boundary rows. The first has the empty name and holds the
--- job's queue. The last has a name of 256 bytes 0xFF and holds its id. An application's transaction
--- locks gaps when it deletes attachments, and the boundaries keep those locks away from other jobs.
+-- When an application completes a job in its own transaction, deleting these rows also locks the
+-- index gaps next to them until the commit. That would block inserts for the neighbouring job. Two
+-- boundary rows therefore enclose each job's attachments. The first has the empty name and holds
+-- the job's queue. The last has a name of 256 bytes 0xFF and holds the job's id.
 CREATE TABLE IF NOT EXISTS jobqueue_attachment (
     -- jobqueue_job.seq.
     job   BIGINT NOT NULL,
@@ -182,8 +187,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The activity log: metrics, recent jobs and past backlogs. The columns are the members of
--- jobq_activity.
+-- The activity log: metrics, recent jobs and past backlogs. The meaning of the label and the
+-- numbers depends on `kind`; see the C type jobq_activity.
 CREATE TABLE IF NOT EXISTS jobqueue_activity (
     kind   SMALLINT NOT NULL,
     queue  VARBINARY(129) NOT NULL,
@@ -220,7 +225,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_kv (
     PRIMARY KEY (queue, name)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Events that the coordinator has not processed yet. The columns are those of jobq_journal_entry.
+-- Events that the coordinator has not processed yet, such as the end of a job that counted against
+-- a limit. Each kind uses only some of the columns; see the C type jobq_journal_entry.
 CREATE TABLE IF NOT EXISTS jobqueue_journal (
     seq           BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue         VARBINARY(129) NOT NULL,
@@ -240,6 +246,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_journal (
     header        LONGBLOB,
     data          LONGBLOB,
     KEY jobqueue_journal_queue (queue, arrival_group, seq),
-    -- Finds deferred pushes and signals, which are messages with a job_id.
+    -- A push or signal from an application's transaction may be stored here, to be applied after
+    -- the commit. This index finds those of one job.
     KEY jobqueue_journal_job (kind, job_id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

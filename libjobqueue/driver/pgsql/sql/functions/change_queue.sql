@@ -3,11 +3,12 @@
 -- Moves waiting or dead jobs from the queue `source` to the queue `target`. change_queue.c calls
 -- change_queue(), which checks each job and moves it with set_queue().
 --
--- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
--- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired). A job that the limits have allowed to run is admitted. A successor
--- is a job that waits for another job, its predecessor, to release a unique key. Attachments are
--- named values that are stored with a job, such as the saved results of its handler's steps.
+-- A waiting job has a row in `job`, whose primary key is `seq`. It also has an "entry": a row in
+-- the table of its state, such as `ready` or `delayed`. A move updates the first and replaces the
+-- second. A dead job has no entry.
+--
+-- A job that is subject to a concurrency or rate limit is "blocked" until the limit "admits" it.
+-- Limits belong to a queue, so a moved job must pass those of the target anew.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -18,34 +19,37 @@ CREATE OR REPLACE FUNCTION @.set_queue(
     job_seq bigint, job_state int, source text, target text, latest_at bigint, now_ms bigint
 ) RETURNS int LANGUAGE plpgsql AS $$
 DECLARE
-    job record;
+    moved record;
 BEGIN
+    -- remove_entries() returns the jobs whose entry it has deleted.
     IF job_state <> {DEAD} AND @.remove_entries(job_seq) = '{}' THEN
         RETURN {ENOTFOUND};
     END IF;
 
-    -- If the job counted against a limit of the source, another job may now run there.
+    -- If the job counted against a limit of the source, record that its place is free, and wake the
+    -- source's workers so that another job can take it.
     IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
         PERFORM @.notify_queue(source, now_ms, now_ms);
     END IF;
 
-    -- The job must pass the target's limits anew. It therefore loses its admission, and the
-    -- precedence that admitted jobs have (an even rank). It also returns to the group with which it
-    -- was pushed: the source's limits may have added a suffix, or put a job without a group into
-    -- the internal group 0x01.
+    -- Undo what the source's limits have done to the job:
+    -- - They may have added a suffix to its group, or given it the placeholder group 0x01.
+    -- - They may have admitted it. That clears the lowest bit of `rank`, so that it sorts first.
     UPDATE @.job j SET
         queue = target, group_name = nullif({group_without_suffix}, decode('01', 'hex')),
         available_at = least(j.available_at, latest_at), admission = 0, rank = j.rank | 1,
         rescued = false
     WHERE j.seq = job_seq
     RETURNING j.rank, j.available_at, length(j.body) AS size, j.group_name, j.has_attachments
-    INTO job;
-    IF job.has_attachments THEN
+    INTO moved;
+
+    -- Attachments are values stored with the job, such as the saved progress of its handler.
+    IF moved.has_attachments THEN
         UPDATE @.attachment a SET queue = target WHERE a.queue = source AND a.seq = job_seq;
     END IF;
     IF job_state <> {DEAD} THEN
-        PERFORM @.add_entry(job_seq, target, job.rank, job.available_at, job.size, now_ms,
-            needs_admission => job.group_name IS NOT NULL);
+        PERFORM @.add_entry(job_seq, target, moved.rank, moved.available_at, moved.size, now_ms,
+            needs_admission => moved.group_name IS NOT NULL);
     END IF;
     RETURN 0;
 END $$;
@@ -53,12 +57,15 @@ END $$;
 -- Returns one result per id:
 -- - 0: the job has moved, or with dry_run would have.
 -- - ENOTFOUND: the source has no such waiting job (or dead job, if `dead` is set).
--- - EPENDING: the job is a successor or has one.
+-- - EPENDING: the job waits for the unique key of another job (its predecessor), or another job
+--   (its successor) waits for its key. Moving only one of the two would separate them.
 -- - EEXISTS: its unique key is taken in the target.
 --
--- `fences` are the jobs' delivery counts as the caller read them. A job that has attachments and
--- has been delivered again since gets ENOTFOUND. The available_at of a blocked or admitted job is
--- lowered to its element of `times`, which lets the caller keep such jobs in order.
+-- `fences` and `times` have one element per id:
+-- - A fence is the job's delivery count when the caller checked its attachments. If the job has run
+--   since, it may have started child jobs, which tie it to the source. It then gets ENOTFOUND.
+-- - A time is the latest available_at for a blocked or admitted job. A job that was at the front of
+--   its group is backdated in this way, so that it stays ahead in the target.
 CREATE OR REPLACE FUNCTION @.change_queue(
     source text, target text, dead boolean, dry_run boolean, ids text[], fences bigint[],
     times bigint[]
@@ -69,11 +76,13 @@ DECLARE
     results int[] := array_fill({ENOTFOUND}, ARRAY[cardinality(ids)]);
     size_change bigint := 0;
     latest_at bigint;
-    job record;
+    candidate record;
 BEGIN
-    FOR job IN
+    -- `i` is the position in `ids`. Jobs that this query leaves out keep the result ENOTFOUND.
+    FOR candidate IN
         SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, {unreserved_state} AS state,
             CASE
+                -- A job that holds no unique key and waits for none can always move.
                 WHEN dead OR j.unique_key IS NULL OR j.predecessor = {KEY_RELEASED} THEN 0
                 WHEN j.predecessor IS NOT NULL THEN {EPENDING}
                 WHEN (SELECT s.predecessor = j.seq AND s.state = {LIVE}
@@ -86,31 +95,34 @@ BEGIN
         WHERE j.queue = source AND j.state = CASE WHEN dead THEN {DEAD} ELSE {LIVE} END
             AND NOT (j.has_attachments AND coalesce(j.fence, 0) > fences[u.i])
     LOOP
-        results[job.i] := job.result;
-        CONTINUE WHEN job.result <> 0 OR dry_run;
+        results[candidate.i] := candidate.result;
+        CONTINUE WHEN candidate.result <> 0 OR dry_run;
 
-        latest_at := CASE WHEN job.state = {BLOCKED} OR job.admission & {ADMISSION_ADMITTED} <> 0
-            THEN times[job.i] END;
+        latest_at := CASE
+            WHEN candidate.state = {BLOCKED} OR candidate.admission & {ADMISSION_ADMITTED} <> 0
+            THEN times[candidate.i] END;
         -- An EXCEPTION block costs a subtransaction, so only jobs with a unique key get one.
-        IF job.unique_key IS NULL THEN
-            results[job.i] := @.set_queue(job.seq, job.state, source, target, latest_at, now_ms);
+        IF candidate.unique_key IS NULL THEN
+            results[candidate.i] :=
+                @.set_queue(candidate.seq, candidate.state, source, target, latest_at, now_ms);
         ELSE
             BEGIN
-                results[job.i] :=
-                    @.set_queue(job.seq, job.state, source, target, latest_at, now_ms);
+                results[candidate.i] :=
+                    @.set_queue(candidate.seq, candidate.state, source, target, latest_at, now_ms);
             EXCEPTION WHEN unique_violation THEN
-                results[job.i] := {EEXISTS}; -- a concurrent push took the key
+                results[candidate.i] := {EEXISTS}; -- a concurrent push took the key
             END;
         END IF;
         -- Cancelled jobs occupy no capacity.
-        IF results[job.i] = 0 AND job.reason <> {REASON_CANCELLED} THEN
+        IF results[candidate.i] = 0 AND candidate.reason <> {REASON_CANCELLED} THEN
             size_change := size_change + 1;
         END IF;
     END LOOP;
 
     PERFORM @.free_capacity(source, size_change), @.free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
-        -- Each job that became blocked has written an event. Combine them into one per group.
+        -- add_entry() has announced each blocked job to the target's limits with an "arrival"
+        -- event. Combine these into one event per group.
         PERFORM @.merge_arrivals(target);
         -- Workers resume scanning after the last job that they took, and could miss these older
         -- jobs. Make them scan from the start.
