@@ -10,8 +10,8 @@
  *
  * Framework adapters use the last form. The rest of such a payload is called its envelope.
  *
- * A worker does this for every completed job. The payload is therefore read in place, without
- * validating it again, and values are copied in their encoded form.
+ * A worker extracts the arguments of every completed job. For speed, the payload is read in place,
+ * without validating it again, and values are copied in their encoded form.
  *
  * A body is an encoded payload. The job header (header.h) is stored beside it, and gives its format
  * and sensitive keys. A secret is a string that the application has encrypted. The "argument map"
@@ -29,6 +29,7 @@
 #include "util/str.h"
 
 #define ARGUMENTS_KEY "$arguments"
+#define HIDDEN "(hidden)"
 #define ELLIPSIS "\xe2\x80\xa6"
 
 enum { NUMBER_SIZE = 24 };
@@ -203,21 +204,25 @@ static void begin_entries(entry_iterator *entries, jobq_slice encoded)
     }
 }
 
-/* Initializes the iterator, and returns the body as MessagePack, which is valid until
- * close_entries. Listings do not fetch a large body. It is empty then, and the argument map in the
- * header is read instead. */
+/* Initializes the iterator, and returns the MessagePack that it reads, which is valid until
+ * close_entries.
+ *
+ * A job listing does not fetch large bodies, and passes an empty `body` for them. The header of
+ * such a job has a copy of the argument map, which the iterator reads instead. */
 static jobq_slice open_entries(entry_iterator *entries, const jobq__header *header, jobq_slice body)
 {
-    memset(entries, 0, offsetof(entry_iterator, name));
+    jobq_slice msgpack = body;
+
+    memset(entries, 0, offsetof(entry_iterator, name)); /* next_entry sets the other fields */
     entries->sensitive = header->sensitive.p;
     if (body.n == 0) {
-        body = header->arguments;
-        entries->sensitive = NULL; /* that map has no sensitive entries */
+        msgpack = header->arguments;
+        entries->sensitive = NULL; /* an argument map has no sensitive entries */
     } else if (header->format == JOBQ_FORMAT_JSON) {
-        body = convert_json(entries, body);
+        msgpack = convert_json(entries, body);
     }
-    begin_entries(entries, body);
-    return body;
+    begin_entries(entries, msgpack);
+    return msgpack;
 }
 
 static void close_entries(entry_iterator *entries)
@@ -239,7 +244,7 @@ static bool is_sensitive(const entry_iterator *entries, jobq_slice name)
 }
 
 /* If the first key is "$arguments", switches the iterator to the entries under that key and returns
- * true. There are none if that key itself is sensitive. */
+ * true. If the option `sensitive` names "$arguments" itself, the iterator becomes empty. */
 static bool enter_adapter_arguments(entry_iterator *entries)
 {
     const jobq_slice name = {ARGUMENTS_KEY, strlen(ARGUMENTS_KEY)};
@@ -250,7 +255,7 @@ static bool enter_adapter_arguments(entry_iterator *entries)
         !equals(name, key.as.text.p, key.as.text.n))
         return false;
     begin_entries(entries, is_sensitive(entries, name) ? (jobq_slice){0} : rest);
-    entries->sensitive = NULL; /* it lists the payload's keys, not those of this entry */
+    entries->sensitive = NULL; /* the option applies only to top-level keys */
     return true;
 }
 
@@ -309,25 +314,24 @@ static bool contains_secret(jobq_slice encoded)
     return false;
 }
 
-int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
-                        jobq__entries *out)
+/* Returns the encoded key of the current entry, which is empty in a list. `before` is what
+ * entries->rest was before next_entry, so it consists of the key, the value and the new rest. */
+static jobq_slice encoded_key(const entry_iterator *entries, jobq_slice before)
 {
-    entry_iterator entries;
+    return (jobq_slice){before.p, before.n - entries->value.encoded.n - entries->rest.n};
+}
 
-    body = open_entries(&entries, header, body);
-    body = jobq__arena_slice(arena, body.p, body.n);
-    close_entries(&entries);
-    if (!body.p || entries.is_out_of_memory)
-        return jobq__error_nomem();
-    begin_entries(&entries, body);
-    *out = (jobq__entries){.start = {body.p, body.n - entries.rest.n}};
-    for (jobq_slice before = entries.rest; next_entry(&entries); before = entries.rest) {
+/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied. */
+static int collect_entries(entry_iterator *entries, jobq__arena *arena, jobq__entries *out)
+{
+    for (jobq_slice before = entries->rest; next_entry(entries); before = entries->rest) {
         const jobq__entry entry = {
-            .name = jobq__arena_copy(arena, entries.name.p, entries.name.n),
-            .key = {before.p, before.n - entries.rest.n - entries.value.encoded.n},
-            .value = entries.value.encoded,
+            .name = jobq__arena_copy(arena, entries->name.p, entries->name.n),
+            .key = encoded_key(entries, before),
+            .value = entries->value.encoded,
             .is_hidden =
-                is_sensitive(&entries, entries.name) || contains_secret(entries.value.encoded)};
+                is_sensitive(entries, entries->name) || contains_secret(entries->value.encoded),
+        };
 
         out->items = jobq__arena_grow(arena, out->items, out->count, sizeof(entry));
         if (!entry.name || !out->items)
@@ -337,10 +341,29 @@ int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena
     return 0;
 }
 
+/* Copies all top-level entries into the arena, for editing the payload. */
+int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
+                        jobq__entries *out)
+{
+    entry_iterator original;
+    const jobq_slice msgpack = open_entries(&original, header, body);
+    /* The result must outlive close_entries, so it is built from a copy. */
+    const jobq_slice copy = jobq__arena_slice(arena, msgpack.p, msgpack.n);
+    entry_iterator copied = {.sensitive = original.sensitive};
+
+    close_entries(&original);
+    if (!copy.p || original.is_out_of_memory)
+        return jobq__error_nomem();
+
+    begin_entries(&copied, copy);
+    *out = (jobq__entries){.start = {copy.p, copy.n - copied.rest.n}};
+    return collect_entries(&copied, arena, out);
+}
+
 /* ---- matching -------------------------------------------------------------------------------- */
 
-/* Checks a filter of the form "NAME=VALUE". An empty value is rejected, because it usually comes
- * from a variable that was not set. */
+/* Checks a selector, which is a filter of the form "NAME=VALUE". An empty value is rejected,
+ * because it usually comes from a variable that was not set. */
 int jobq__check_argument_selector(const char *selector)
 {
     const size_t n = strlen(selector), name_n = strcspn(selector, "=");
@@ -520,7 +543,7 @@ static void add_list(jobq__buf *out, const value *list)
     for (size_t i = 0; i < count && take_element(&elements, &element); i++)
         add_scalar(out, &element);
     if (is_cut)
-        add_string(out, "", 0, ELLIPSIS);
+        add_string(out, ELLIPSIS, strlen(ELLIPSIS), "");
 }
 
 /* Returns the encoded size of the number, boolean, nil or string of up to 31 bytes at `p`, or 0 for
@@ -548,19 +571,24 @@ static size_t short_scalar_size(const uint8_t *p)
 static bool is_map_of_arguments(jobq_slice body)
 {
     const uint8_t *p = body.p;
-    size_t at = 1, size = 1;
+    size_t at = 1;
 
     /* p[0] is the format byte of the map, and p[1] that of its first key. If that key begins with
      * "$" (p[2]), it may be "$arguments", which needs build_map. */
     if (body.n < 3 || (p[0] & 0xf0) != MSGPACK_FIXMAP || p[2] == ARGUMENTS_KEY[0])
         return false;
-    for (; at < body.n && size > 0; at += size) {
+    while (at < body.n) {
+        size_t value_size;
+
         if ((p[at] & 0xe0) != MSGPACK_FIXSTR)
             return false;
-        at += 1 + (size_t)(p[at] - MSGPACK_FIXSTR);
-        size = at < body.n ? short_scalar_size(p + at) : 0;
+        at += 1 + (size_t)(p[at] - MSGPACK_FIXSTR); /* skips the key */
+        value_size = at < body.n ? short_scalar_size(p + at) : 0;
+        if (value_size == 0)
+            return false;
+        at += value_size;
     }
-    return at == body.n && size > 0;
+    return at == body.n;
 }
 
 /* Appends the argument map. Returns false if arguments were left out because there are too many.
@@ -568,15 +596,19 @@ static bool is_map_of_arguments(jobq_slice body)
 static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     static const uint8_t start[] = {MSGPACK_MAP16, 0, 0};
-    const size_t count_offset = out->n + sizeof(start) - 1;
+    const size_t count_offset = out->n + sizeof(start) - 1; /* the low byte, filled in below */
     size_t count = 0;
-    bool has_more;
+    bool is_complete = true;
     entry_iterator entries;
 
     jobq__buf_add(out, start, sizeof(start));
     open_entries(&entries, header, body);
     enter_adapter_arguments(&entries);
-    for (; (has_more = next_argument(&entries)) && count < JOBQ__ARGUMENTS_MAX; count++) {
+    for (; next_argument(&entries); count++) {
+        if (count == JOBQ__ARGUMENTS_MAX) {
+            is_complete = false;
+            break;
+        }
         add_string(out, entries.name.p, entries.name.n, "");
         if (entries.value.token.kind == JOBQ_LIST)
             add_list(out, &entries.value);
@@ -587,30 +619,34 @@ static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *ou
     out->failed |= entries.is_out_of_memory;
     if (!out->failed)
         out->p[count_offset] = (char)count;
-    return !has_more;
+    return is_complete;
 }
 
 bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
-    if (header->format != JOBQ_FORMAT_MSGPACK || header->sensitive.p || !is_map_of_arguments(body))
-        return build_map(header, body, out);
-    jobq__buf_add(out, body.p, body.n);
-    return true;
+    if (header->format == JOBQ_FORMAT_MSGPACK && !header->sensitive.p &&
+        is_map_of_arguments(body)) {
+        jobq__buf_add(out, body.p, body.n);
+        return true;
+    }
+    return build_map(header, body, out);
 }
 
+/* ---- sensitive values ------------------------------------------------------------------------ */
+
+/* Appends the whole payload as MessagePack, with "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     entry_iterator entries;
     const jobq_slice msgpack = open_entries(&entries, header, body);
-    jobq_slice entry = entries.rest; /* begins with the key of the current entry */
 
-    jobq__buf_add(out, msgpack.p, msgpack.n - entries.rest.n);
-    for (; next_entry(&entries); entry = entries.rest) {
-        const size_t key_n = entry.n - entries.rest.n - entries.value.encoded.n;
+    jobq__buf_add(out, msgpack.p, msgpack.n - entries.rest.n); /* the start of the map or list */
+    for (jobq_slice before = entries.rest; next_entry(&entries); before = entries.rest) {
+        const jobq_slice key = encoded_key(&entries, before);
 
-        jobq__buf_add(out, entry.p, key_n);
+        jobq__buf_add(out, key.p, key.n);
         if (is_sensitive(&entries, entries.name))
-            add_string(out, "", 0, "(hidden)");
+            add_string(out, HIDDEN, strlen(HIDDEN), "");
         else
             jobq__buf_add(out, entries.value.encoded.p, entries.value.encoded.n);
     }
@@ -618,7 +654,8 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
     out->failed |= entries.is_out_of_memory;
 }
 
-/* Calls `visit` for each string in the value, except map keys. Returns false as soon as it does. */
+/* Calls `visit` for each string in the value, except map keys. Stops and returns false as soon as
+ * `visit` returns false. */
 static bool visit_strings(const value *v, int depth, jobq__string_visitor visit, void *context)
 {
     jobq_slice contents = contents_of(v);
@@ -635,6 +672,8 @@ static bool visit_strings(const value *v, int depth, jobq__string_visitor visit,
     return true;
 }
 
+/* Calls `visit` for each string in the sensitive values. A payload with an envelope is skipped,
+ * because only the framework's adapter can find the values in it. */
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context)
 {

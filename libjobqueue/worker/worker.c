@@ -8,9 +8,13 @@
  * - Pool: the calling process becomes the master. It forks children, which run handlers
  *   (child/child.c), and a dispatcher, which fetches jobs.
  *
- * worker->role says what this process is, and is -1 before the first start. The control block is
- * the state of one run that all its processes share. A worker may itself have been started by a
- * supervisor process, to which it reports over a socket, the "channel" (pools/channel.h).
+ * worker->role says what this process is. A "run" lasts from a start until the worker stops, and
+ * the control block is the state of a run that all its processes share. A `single_job` run
+ * (jobq_worker_start_one) handles one job inline.
+ *
+ * A worker may itself have been started by a supervisor, a process that runs several workers as
+ * Laravel Horizon does (the jobq__pools_* functions). The worker then reports to the supervisor
+ * over a socket, the "channel" (pools/channel.h).
  */
 #include "worker/worker.h"
 
@@ -35,6 +39,8 @@
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
 #include "worker/pools/pools.h"
+
+enum { ROLE_NOT_STARTED = -1 };
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
@@ -63,10 +69,11 @@ static void read_restart_mark(jobq_worker *worker)
         return;
     }
     jobq__batch_reset(params.out);
-    worker->restart_mark =
-        jobq__store_control(worker->queue->store, &params) < 0
-            ? (jobq_restart_mark){JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN}
-            : (jobq_restart_mark){params.generation, params.control_version};
+    if (jobq__store_control(worker->queue->store, &params) < 0)
+        worker->restart_mark =
+            (jobq_restart_mark){JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN};
+    else
+        worker->restart_mark = (jobq_restart_mark){params.generation, params.control_version};
     jobq__error_clear();
 }
 
@@ -95,7 +102,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     if (!worker)
         return jobq__error_nomem();
     worker->queue = queue;
-    worker->role = -1;
+    worker->role = ROLE_NOT_STARTED;
     worker->fork_generation = jobq__fork_generation();
     jobq__channel_adopt_instance(); /* a supervisor determines a part of the id */
     jobq__id_new_worker(worker->id);
@@ -151,7 +158,7 @@ void jobq_worker_free(jobq_worker *worker)
 
 static int check_not_started(const jobq_worker *worker, const char *operation)
 {
-    return worker->role < 0
+    return worker->role == ROLE_NOT_STARTED
                ? 0
                : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", operation);
 }
@@ -286,54 +293,72 @@ static int set_queues(jobq_worker *worker, const char *const *queues, size_t cou
     return rc;
 }
 
+/* Adjusts the options that depend on how this process was launched. */
+static void adjust_to_launch(jobq_conf *conf)
+{
+    /* `preload` means that children inherit the loaded application by fork. A spawned child was
+     * started by exec instead, and has loaded the application itself. */
+    if (jobq_worker_is_spawned())
+        conf->s.preload = false;
+    else if (conf->is_work_command && !jobq__conf_is_set(conf, preload))
+        conf->s.preload = JOBQ__PRELOAD_AUTO;
+    /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
+     * stop it, because it is what a closed terminal sends. */
+    if (jobq__pools_is_watched())
+        conf->s.rolling_restart = false;
+}
+
+static void inherit_connection_options(jobq_conf *conf, const jobq_conf *connection)
+{
+    if (!jobq__conf_is_set(conf, max_crashes))
+        conf->s.max_crashes = connection->s.max_crashes;
+    if (!jobq__conf_is_set(conf, keep_done_ms))
+        conf->s.keep_done_ms = connection->s.keep_done_ms;
+    if (!jobq__conf_is_set(conf, keep_dead_ms))
+        conf->s.keep_dead_ms = connection->s.keep_dead_ms;
+    if (!jobq__conf_is_set(conf, job_log))
+        conf->s.job_log = connection->s.job_log;
+}
+
 /* Builds the options of this run from `overrides`, the worker's options and, for a few defaults,
  * the connection's. */
 static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
 {
-    const jobq_conf *connection = worker->queue->conf;
-
     jobq_conf_free(worker->run_conf);
     worker->run_conf = jobq__conf_copy(worker->conf);
     if (!worker->run_conf)
         return jobq__error_nomem();
     if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
         return jobq__error_code();
-    /* `preload` means that children inherit the loaded application by fork. A spawned child was
-     * started by exec instead, and has loaded the application itself. */
-    if (jobq_worker_is_spawned())
-        worker->run_conf->s.preload = false;
-    else if (worker->run_conf->is_work_command && !jobq__conf_is_set(worker->run_conf, preload))
-        worker->run_conf->s.preload = JOBQ__PRELOAD_AUTO;
-    /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
-     * stop it, because it is what a closed terminal sends. */
-    if (jobq__pools_is_watched())
-        worker->run_conf->s.rolling_restart = false;
-    if (!jobq__conf_is_set(worker->run_conf, max_crashes))
-        worker->run_conf->s.max_crashes = connection->s.max_crashes;
-    if (!jobq__conf_is_set(worker->run_conf, keep_done_ms))
-        worker->run_conf->s.keep_done_ms = connection->s.keep_done_ms;
-    if (!jobq__conf_is_set(worker->run_conf, keep_dead_ms))
-        worker->run_conf->s.keep_dead_ms = connection->s.keep_dead_ms;
-    if (!jobq__conf_is_set(worker->run_conf, job_log))
-        worker->run_conf->s.job_log = connection->s.job_log;
+    adjust_to_launch(worker->run_conf);
+    inherit_connection_options(worker->run_conf, worker->queue->conf);
     return 0;
 }
 
-/* Selects inline mode (processes = 0) for a store that other processes cannot see (`memory:`), and
- * rejects options that the mode cannot support. */
+static int check_max_memory(const jobq_conf *conf)
+{
+    const bool can_enforce = conf->s.processes != 0 && JOBQ__LINUX;
+    char option[64];
+
+    if (conf->s.max_memory_mb && !can_enforce)
+        return jobq__error_invalid(
+            "max_memory", "%s needs child processes and Linux",
+            jobq__conf_format_merged_name(conf, "max_memory", option, sizeof(option)));
+    return 0;
+}
+
+/* Selects inline mode (processes = 0) for the `memory:` store, which other processes cannot see.
+ * Fails if the user has explicitly asked for child processes on that store. */
 static int choose_mode(jobq_worker *worker, bool single_job)
 {
     jobq__settings *settings = &worker->run_conf->s;
     char option[64];
 
-    if (settings->max_memory_mb && !single_job && (settings->processes == 0 || !JOBQ__LINUX))
-        return jobq__error_invalid(
-            "max_memory", "%s needs child processes and Linux",
-            jobq__conf_format_merged_name(worker->run_conf, "max_memory", option, sizeof(option)));
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
-    /* An application's tests run single jobs with its production worker, but on this store and
-     * possibly from other queues. Options that do not fit are ignored instead of rejected. */
+
+    /* A test may run one job from one queue with the application's production worker, which has,
+     * say, 8 processes and weights for 3 queues. Ignore those options instead of failing. */
     if (single_job) {
         settings->processes = settings->max_processes = 0;
         if (settings->weights.count != worker->queue_count)
@@ -370,6 +395,18 @@ static void accumulate_counters(jobq_worker *worker)
             worker->previous_counters[i] = atomic_load(&control_block->counters[i]);
 }
 
+/* A worker can be started again after it has stopped. This clears what the last run has left. */
+static void reset_run_state(jobq_worker *worker)
+{
+    renew_identity(worker);
+    accumulate_counters(worker);
+    jobq__shared_free(&worker->shared);
+    worker->stop_message[0] = '\0';
+    worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
+                                .wants_idle = worker->loop.wants_idle};
+    worker->started_mono_ms = jobq__clock_mono_ms();
+}
+
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides, bool single_job)
 {
@@ -384,6 +421,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         rc = set_run_conf(worker, overrides);
     if (rc >= 0)
         rc = set_queues(worker, queues, count);
+    if (rc >= 0 && !single_job)
+        rc = check_max_memory(worker->run_conf);
     if (rc >= 0)
         rc = choose_mode(worker, single_job);
     if (rc >= 0)
@@ -391,15 +430,10 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     if (rc < 0)
         return rc;
 
+    /* An `output` option for this run takes precedence over the worker's own log destination. */
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
-    renew_identity(worker);
-    accumulate_counters(worker);
-    jobq__shared_free(&worker->shared);
-    worker->stop_message[0] = '\0';
-    worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
-                                .wants_idle = worker->loop.wants_idle};
-    worker->started_mono_ms = jobq__clock_mono_ms();
-    /* A spawned child leaves the ready_file alone, because its master has prepared it. */
+    reset_run_state(worker);
+    /* Prepare the file for readiness probes. For a spawned child, its master has done so. */
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker);
 }
 
@@ -408,9 +442,9 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 static int check_inline(const jobq_conf *conf)
 {
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
-    const char *pool = jobq__channel_open();
+    const char *pool_name = jobq__channel_open(); /* NULL without a supervisor */
 
-    if (pool && strcmp(pool, JOBQ__UNNAMED_POOL) != 0)
+    if (pool_name && strcmp(pool_name, JOBQ__UNNAMED_POOL) != 0)
         return jobq__error_invalid(
             "processes", "%s must be at least 1 in a pool, on a store other than memory",
             jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
@@ -426,7 +460,8 @@ static int check_inline(const jobq_conf *conf)
  * jobq__master_run returns in each child. In the master, it returns once the pool has exited. */
 static int start_role(jobq_worker *worker, int *code_out)
 {
-    const int rc = jobq__channel_open() ? jobq__channel_join(worker) : 0;
+    const bool is_supervised = jobq__channel_open() != NULL;
+    const int rc = is_supervised ? jobq__channel_join(worker) : 0;
 
     if (rc < 0)
         return rc;
@@ -438,38 +473,38 @@ static int start_role(jobq_worker *worker, int *code_out)
 int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
                       const jobq_conf *overrides, int *code_out)
 {
-    bool pool;
-    int rc;
+    bool has_children;
+    int rc, role;
 
     jobq__error_clear();
     rc = jobq__worker_prepare(worker, queues, count, overrides, /* single_job */ false);
     if (rc < 0)
         return rc;
-    pool = worker->run_conf->s.processes > 0;
-    if (!pool)
+    has_children = worker->run_conf->s.processes > 0;
+    if (!has_children)
         rc = check_inline(worker->run_conf);
     if (rc < 0)
         return rc;
 
     /* With rolling_restart, this process becomes a supervisor and runs the worker as a subprocess.
-     * JOBQ_POOLS_ENDED means that nothing is left to run here. */
+     * The call then returns JOBQ_POOLS_ENDED, once that worker has stopped for good. */
     rc = jobq__pools_start_unnamed(worker, code_out);
     if (rc < 0)
         return rc;
     if (rc == JOBQ_POOLS_ENDED)
         return JOBQ_ROLE_MASTER;
 
-    rc = jobq__signals_install(pool);
+    rc = jobq__signals_install(has_children);
     if (rc < 0)
         return rc;
-    rc = start_role(worker, code_out);
-    if (rc == JOBQ_ROLE_MASTER) {
+    role = start_role(worker, code_out);
+    if (role == JOBQ_ROLE_MASTER) {
         worker->role = JOBQ_ROLE_MASTER;
         jobq__channel_leave(worker);
     }
-    if (rc < 0 || rc == JOBQ_ROLE_MASTER)
+    if (role < 0 || role == JOBQ_ROLE_MASTER)
         jobq__signals_restore();
-    return rc;
+    return role;
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -523,15 +558,23 @@ bool jobq_worker_is_interrupted(const jobq_worker *worker)
     return worker->interrupted;
 }
 
+/* Asks the master to replace this child after its current job. `text` is the reason. */
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
 {
     if (worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker))
         jobq__child_recycle_with_error(worker, text, n);
 }
 
+/* Whether this process is a child or a running inline worker, and not a fork made by a handler. */
+static bool runs_handlers(const jobq_worker *worker)
+{
+    return !jobq__worker_is_forked(worker) && (worker->child || worker->inline_state);
+}
+
+/* Called when one of the application's database connections has become unusable. */
 void jobq_worker_abandon_connection(jobq_worker *worker)
 {
-    if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
+    if (!runs_handlers(worker))
         return;
     worker->abandoned_connection = true;
     if (worker->child) {
@@ -544,7 +587,7 @@ void jobq_worker_abandon_connection(jobq_worker *worker)
 
 void jobq_worker_reset_signals(jobq_worker *worker)
 {
-    if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
+    if (!runs_handlers(worker))
         return;
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ true);

@@ -13,8 +13,8 @@ use JobQueue\QueueException;
 use JobQueue\Secret;
 
 /**
- * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. The ranges
- * of values that are passed on to the extension are checked there.
+ * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. This class
+ * mainly checks types. The extension checks the ranges of the values that it receives.
  *
  * @internal
  */
@@ -27,7 +27,7 @@ final class Settings
     public const OLD = '-old';
 
     /**
-     * The keys of a queue connection. In these tables, a type selects the test in checkKeys() and appears in errors.
+     * The keys of a queue connection. Like the tables below, it maps each key to a type that checkKeys() knows.
      */
     private const CONNECTION_KEYS = [
         'driver' => 'a string',
@@ -115,25 +115,32 @@ final class Settings
         if (!is_array($file)) {
             return;
         }
-        $own = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
-        $connections = $this->app['config']['queue.connections'];
-        $connections =
-            [self::CONNECTION => $own + self::foreignSettings($connections[self::CONNECTION] ?? [])] + $connections;
+        $fromFile = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
+        $existing = $this->app['config']['queue.connections'];
+        $ownConnection = $fromFile + self::foreignSettings($existing[self::CONNECTION] ?? []);
+
+        $connections = [self::CONNECTION => $ownConnection] + $existing;
         foreach ($this->replaced() as $name) {
+            // In a cached configuration, NAME is already switched and NAME-old has the original.
             $connections[$name . self::OLD] ??= $connections[$name];
-            $connections[$name] =
-                array_filter(Arr::only($connections[$name], ['queue', 'after_commit'])) +
-                self::foreignSettings($connections[$name]) +
-                $own;
+            $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
         }
         $this->app['config']['queue.connections'] = $connections;
+    }
+
+    /** Returns what a replaced connection keeps: its default queue, `after_commit` and other packages' settings. */
+    private static function settingsToKeep(#[\SensitiveParameter] array $connection): array
+    {
+        return array_filter(Arr::only($connection, ['queue', 'after_commit'])) + self::foreignSettings($connection);
     }
 
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
+        // The fallback is active on a developer's machine that lacks the extension. If the developer has also chosen
+        // another default connection, such as redis, that connection must keep Laravel's own driver.
         if (Fallback::isActive($this->app) && $this->app['config']['queue.default'] !== self::CONNECTION) {
-            return []; // A developer without the extension has chosen the stock drivers.
+            return [];
         }
         $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
 
@@ -151,18 +158,10 @@ final class Settings
     public function check(): void
     {
         $file = $this->app['config']['jobqueue'] ?? [];
-        // A pool's key at the top level is a mistake, and not another package's setting.
-        $foreign = array_diff_key(self::foreignSettings($file), self::POOL_KEYS);
-        $own = array_diff_key($file, $foreign);
-        self::checkKeys('jobqueue', $own, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
+        self::checkTopLevelKeys($file);
         $this->dashboard(); // Throws if that section is invalid.
-        try {
-            // Encrypting something tests the keys. A malformed one would otherwise fail every job that has a secret.
-            if (!empty($file['secret_keys'])) {
-                Secret::of('');
-            }
-        } catch (QueueException $e) {
-            throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
+        if (!empty($file['secret_keys'])) {
+            self::checkSecretKeys();
         }
         foreach ($file['job_log_channels'] ?? [] as $name) {
             if (!is_string($name) || !$this->app['config']->has("logging.channels.$name")) {
@@ -178,6 +177,24 @@ final class Settings
         self::checkPools('jobqueue.pools', $file['pools'] ?? []);
         foreach ($file['environments'] ?? [] as $environment => $pools) {
             self::checkPools("jobqueue.environments.$environment", $pools);
+        }
+    }
+
+    private static function checkTopLevelKeys(#[\SensitiveParameter] array $file): void
+    {
+        // Other packages' settings are ignored. A key such as `tries` is not one of those: it belongs in a pool.
+        $ignored = array_diff_key(self::foreignSettings($file), self::POOL_KEYS);
+        $allowed = Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS;
+        self::checkKeys('jobqueue', array_diff_key($file, $ignored), $allowed);
+    }
+
+    /** Tests the encryption keys by using them. A malformed key would otherwise fail every job that has a secret. */
+    private static function checkSecretKeys(): void
+    {
+        try {
+            Secret::of('');
+        } catch (QueueException $e) {
+            throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
         }
     }
 
@@ -231,13 +248,17 @@ final class Settings
             $pools[$name] = $changes === false ? false : $changes + $defaults;
         }
 
-        return array_map(Arr::whereNotNull(...), array_filter($pools, is_array(...))) ?:
+        $enabled = array_filter($pools, is_array(...));
+        if ($enabled === []) {
             throw self::invalid(
                 'jobqueue.pools',
                 [],
                 "at least one pool for the environment [{$this->app->environment()}] " .
                     '(jobqueue:install creates the file)',
             );
+        }
+
+        return array_map(Arr::whereNotNull(...), $enabled);
     }
 
     public static function invalid(
@@ -262,9 +283,9 @@ final class Settings
         $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
             ->keys()
             ->push('connection', 'dns');
-        $isOurs = fn($key) => $ours->contains(fn($our) => levenshtein(strtolower((string) $key), $our) <= 1);
+        $resemblesOurs = fn($key) => $ours->contains(fn($our) => levenshtein(strtolower((string) $key), $our) <= 1);
 
-        return Arr::where($config, fn($value, $key) => !$isOurs($key));
+        return Arr::where($config, fn($value, $key) => !$resemblesOurs($key));
     }
 
     /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */

@@ -4,6 +4,8 @@
  *
  * A push that an application has committed in its own transaction may be "deferred": recorded, but
  * not yet stored as a job. jobq__deferred_apply stores such jobs, so that they are counted.
+ *
+ * jobq__count_if_failed returns its `rc` unchanged, and counts store failures for monitoring.
  */
 #include <jobqueue/control.h>
 
@@ -13,10 +15,29 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
+static void copy_counts(const jobq_counts *counts, int64_t *values_out)
+{
+    const int64_t backlog = counts->ready + counts->delayed + counts->blocked + counts->reserved;
+
+    values_out[JOBQ_STAT_READY] = counts->ready;
+    values_out[JOBQ_STAT_DELAYED] = counts->delayed;
+    values_out[JOBQ_STAT_BLOCKED] = counts->blocked;
+    values_out[JOBQ_STAT_RESERVED] = counts->reserved;
+    values_out[JOBQ_STAT_DEAD] = counts->dead - counts->cancelled; /* stores count both as dead */
+    values_out[JOBQ_STAT_CANCELLED] = counts->cancelled;
+    values_out[JOBQ_STAT_RETRYING] = counts->retrying;
+    values_out[JOBQ_STAT_TOTAL] = backlog + counts->dead;
+    values_out[JOBQ_STAT_CAPACITY] = counts->capacity;
+    values_out[JOBQ_STAT_BACKLOG] = backlog;
+    values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = counts->ready && counts->oldest_ready_at_ms
+                                                    ? counts->now_ms - counts->oldest_ready_at_ms
+                                                    : -1;
+}
+
 int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out)
 {
     jobq_counts counts = {0};
-    int rc;
+    int rc, paused;
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
@@ -25,28 +46,20 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
 
-    values_out[JOBQ_STAT_READY] = counts.ready;
-    values_out[JOBQ_STAT_DELAYED] = counts.delayed;
-    values_out[JOBQ_STAT_BLOCKED] = counts.blocked;
-    values_out[JOBQ_STAT_RESERVED] = counts.reserved;
-    values_out[JOBQ_STAT_DEAD] = counts.dead - counts.cancelled; /* a store counts both as dead */
-    values_out[JOBQ_STAT_CANCELLED] = counts.cancelled;
-    values_out[JOBQ_STAT_RETRYING] = counts.retrying;
-    values_out[JOBQ_STAT_TOTAL] =
-        counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead;
-    values_out[JOBQ_STAT_CAPACITY] = counts.capacity;
-    values_out[JOBQ_STAT_BACKLOG] =
-        counts.ready + counts.delayed + counts.blocked + counts.reserved;
+    copy_counts(&counts, values_out);
 
-    /* The age is -1 if no job is ready. Only workers make blocked jobs ready, so in a queue without
-     * a worker ("unserved"), the age of the first blocked job counts too. */
-    values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
-        counts.ready && counts.oldest_ready_at_ms ? counts.now_ms - counts.oldest_ready_at_ms : -1;
+    /* Blocked jobs wait for a limit, and only a worker can make them ready. A queue without a
+     * worker ("unserved") could thus be stuck without any ready job. In such a queue, the age of
+     * the first blocked job counts too. */
     rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &counts,
                                 &values_out[JOBQ_STAT_OLDEST_READY_AGE_MS]);
-    rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
-    values_out[JOBQ_STAT_PAUSED] = rc > 0;
-    return rc < 0 ? rc : 0;
+    values_out[JOBQ_STAT_PAUSED] = 0;
+    if (rc < 0)
+        return rc;
+
+    paused = jobq_queue_is_paused(queue, name, n, NULL);
+    values_out[JOBQ_STAT_PAUSED] = paused > 0;
+    return paused < 0 ? paused : 0;
 }
 
 /* ---- metrics --------------------------------------------------------------------------------- */
@@ -64,9 +77,9 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-/* Copies the counters of one entry of the activity log, the store's time series, into `minute`. A
- * minute has more counters than fit into one entry. It is therefore split into several, whose
- * one-byte label is the number of the part. */
+/* Copies the counters of one entry of the store's time series into `minute`. An entry holds only
+ * JOBQ_ACTIVITY_SUMS counters, so a minute is stored as several entries. Their one-byte labels
+ * number them: part 0 has the first JOBQ_ACTIVITY_SUMS counters, part 1 the next, and so on. */
 static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
 {
     minute->at_ms = entry->at_ms;
@@ -91,21 +104,21 @@ static bool is_last_of_minute(const jobq_activity *entry)
 static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, size_t *count_out)
 {
     jobq_metrics *list;
-    size_t n = 0;
+    size_t count = 0, filled = 0;
 
     for (const jobq_activity *entry = entries; entry; entry = entry->next)
         if (is_last_of_minute(entry))
-            n++;
-    list = jobq__zalloc((n + 1) * sizeof(*list));
+            count++;
+    list = jobq__zalloc((count + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
 
     *list_out = list;
-    *count_out = n;
+    *count_out = count;
     for (const jobq_activity *entry = entries; entry; entry = entry->next) {
-        read_counters(entry, &list[n - 1]);
+        read_counters(entry, &list[count - 1 - filled]);
         if (is_last_of_minute(entry))
-            n--;
+            filled++;
     }
     return 0;
 }
@@ -113,7 +126,7 @@ static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, s
 int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
                        jobq_metrics **list_out, size_t *count_out)
 {
-    /* A range's `weight` limits how much is read. This is more than the longest period has. */
+    /* The store requires a limit (`weight`) on the entries to read. 24 hours never reach this. */
     const int64_t all_entries = (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS;
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ_ACTIVITY_METRICS,
@@ -152,20 +165,21 @@ static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_
     char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
     size_t n = 0;
 
-    for (const jobq_record *listed = batch->first; names && listed; listed = listed->next) {
+    if (!names)
+        return jobq__error_nomem();
+    for (const jobq_record *listed = batch->first; listed; listed = listed->next) {
         if (jobq__check_queue(listed->queue.p, listed->queue.n) < 0) {
             jobq__error_clear();
             continue;
         }
         names[n] = jobq__memdup(listed->queue.p, listed->queue.n);
-        if (!names[n++]) {
+        if (!names[n]) {
             jobq_names_free(names, n);
-            names = NULL;
+            return jobq__error_nomem();
         }
+        n++;
     }
 
-    if (!names)
-        return jobq__error_nomem();
     *names_out = names;
     *count_out = n;
     return 0;
@@ -177,7 +191,7 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     int rc;
 
     jobq__error_clear();
-    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)); /* for all queues */
     rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_queues(queue->store, &batch));
     if (rc == 0)
         rc = copy_names(&batch, names_out, count_out);

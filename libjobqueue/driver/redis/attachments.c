@@ -16,6 +16,7 @@
 enum { FIXED_ARGS = 8, ARGS_PER_WRITE = 2 };
 enum { REPLY_RESULT, REPLY_TIME, REPLY_AWAITED_VALUE, REPLY_ITEMS, REPLY_SIZE };
 
+/* Buffers the call of the Lua script. jobq__redis_call sends it. */
 static void add_script(rds_store *store, const jobq_attachments *params, const rds_token *token)
 {
     rds_conn *conn = &store->conn;
@@ -30,6 +31,7 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
         jobq__redis_add_consumer(store, params->worker);
     else
         jobq__redis_add_string(conn, "");
+    /* The lease token says which delivery of which stream entry the worker holds. */
     jobq__redis_add_int(conn, token->stream);
     jobq__redis_add_entry_id(conn, token->entry);
     jobq__redis_add_int(conn, token->deliveries);
@@ -79,6 +81,7 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
                                   [RDS_ATTACHMENTS_KEY_EXISTS] = JOBQ_EEXISTS,
                                   [RDS_ATTACHMENTS_NOT_FOUND] = JOBQ_ENOTFOUND};
     rds_iter iter = {reply, 0};
+    const rds_reply *awaited, *items;
     const uint64_t result = (uint64_t)jobq__redis_next_int(&iter);
 
     if (result >= JOBQ_ARRAY_LENGTH(results) ||
@@ -89,11 +92,23 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
     params->now_ms = jobq__redis_next_int(&iter);
     if (params->result)
         return 0;
-    if (reply->item[REPLY_AWAITED_VALUE]->type == RDS_STRING &&
-        !jobq__batch_copy_slice(params->out, &params->awaited_value,
-                                jobq__redis_next_string(&iter)))
+
+    awaited = reply->item[REPLY_AWAITED_VALUE];
+    items = reply->item[REPLY_ITEMS];
+    if (awaited->type == RDS_STRING && !jobq__batch_copy_slice(params->out, &params->awaited_value,
+                                                               jobq__slice(awaited->p, awaited->n)))
         return jobq__error_nomem();
-    return reply->item[REPLY_ITEMS]->count > 0 ? read_items(reply->item[REPLY_ITEMS], params) : 0;
+    return items->count > 0 ? read_items(items, params) : 0;
+}
+
+/* Waits for the configured number of replicas, and checks that the server is still the master. */
+static int protect_against_failover(rds_store *store, jobq_slice queue)
+{
+    int rc = 0;
+
+    if (store->wait_replicas > 0)
+        rc = jobq__redis_wait_for_replicas(store, queue, jobq__redis_replica_timeout_ms(store));
+    return rc ? rc : jobq__redis_confirm_master(store);
 }
 
 /* Returns an error only if the store fails. A rejection, such as a lost lease, is reported in
@@ -108,6 +123,7 @@ int jobq__redis_attachments(void *handle, jobq_attachments *params)
     if (rc < 0)
         return rc;
 
+    /* A token from another queue is rejected here. Otherwise read_reply replaces this result. */
     params->result = JOBQ_ELEASE;
     if (params->worker.p && !jobq__redis_is_token_of(&token, params->queue))
         return 0;
@@ -118,12 +134,9 @@ int jobq__redis_attachments(void *handle, jobq_attachments *params)
     if (rc < 0 || params->write_count == 0)
         return rc;
 
-    /* Make sure that the write survives a failover. This includes a key that already exists, which
-     * may be the caller's earlier write that no replica has yet. */
-    if (params->result != 0 && params->result != JOBQ_EEXISTS)
-        return 0;
-    if (store->wait_replicas > 0)
-        rc = jobq__redis_wait_for_replicas(store, params->queue,
-                                           jobq__redis_replica_timeout_ms(store));
-    return rc ? rc : jobq__redis_confirm_master(store);
+    /* JOBQ_EEXISTS (from `only_new`) also tells the caller that the key is stored. The caller may
+     * be repeating a write that timed out, and that has reached the master but no replica. */
+    if (params->result == 0 || params->result == JOBQ_EEXISTS)
+        return protect_against_failover(store, params->queue);
+    return 0;
 }

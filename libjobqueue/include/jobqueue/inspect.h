@@ -3,10 +3,14 @@
  * Administration: inspect jobs without reserving them, retry or delete dead jobs, read statistics
  * and run diagnostics. Jobs are always loaded in pages of bounded size.
  *
- * A dead job has failed for good or was cancelled. A flow is a chain, batch or graph of jobs
- * (flow.h). A step is a part of a handler whose outcome is stored, so that a retry skips it, and an
- * undo is a function that reverses a step (steps.h). A summary is the short record that remains of
- * a done job; see jobq_queue_recent.
+ * A jobq_queue is a connection to the store, the database that holds all queues. Where a function
+ * works on one queue, `name` is that queue's name. An `n` after a string is its length in bytes.
+ *
+ * Terms:
+ *
+ *     flow     a chain, batch or graph of jobs (flow.h)
+ *     step     a part of a handler whose outcome is stored, so that a retry skips it (steps.h)
+ *     summary  the short record that remains of a done job (jobq_queue_recent)
  */
 #ifndef JOBQUEUE_INSPECT_H
 #define JOBQUEUE_INSPECT_H
@@ -20,7 +24,7 @@ typedef enum {
     JOBQ_DELAYED,
     JOBQ_RESERVED,
     JOBQ_DONE,
-    JOBQ_DEAD,
+    JOBQ_DEAD,    /* failed for good, or cancelled */
     JOBQ_BLOCKED, /* waiting for a concurrency slot, a rate limit or its group's turn */
     JOBQ_STATES
 } jobq_state;
@@ -46,7 +50,7 @@ typedef enum {
     JOBQ_INFO_NAME,
     JOBQ_INFO_QUEUE,
     JOBQ_INFO_RESERVED_BY, /* id of the worker that has reserved the job */
-    JOBQ_INFO_WORKER,      /* the same, or else id of the worker that made its last attempt */
+    JOBQ_INFO_WORKER,      /* RESERVED_BY if set, or else the worker of the last attempt */
     JOBQ_INFO_REASON,      /* why the job is dead, such as "attempts_exhausted" */
     JOBQ_INFO_UNIQUE,      /* the unique key */
     JOBQ_INFO_GROUP,       /* the push option `group` */
@@ -57,8 +61,8 @@ typedef enum {
      *
      *     X_concurrency, X_rate  a limit, where X is group, name, tag, arg or queue
      *     paused                 the end of a pause
-     *     ordered_retry          an earlier job of its ordered group, which awaits a retry
-     *     ordered_held           such an earlier job, which a pause or limit holds back
+     *     ordered_retry          its group runs in order, and an earlier job awaits a retry
+     *     ordered_held           its group runs in order, and an earlier job is paused or limited
      *     turn                   a free worker, and the jobs ahead of it
      *
      * Set by jobq_queue_find and in lists. */
@@ -85,7 +89,7 @@ typedef enum {
     JOBQ_INFO_SNOOZED,          /* 1 if postponed because a worker had no handler for it */
     JOBQ_INFO_CANCEL,           /* 1 if asked to cancel, 2 if also to be interrupted, else 0 */
     JOBQ_INFO_SUSPENSIONS,      /* runs that ended to wait for a time, a signal or child jobs */
-    JOBQ_INFO_PAYLOAD_SIZE      /* in bytes, even if a scan has omitted it; 0 if it was not kept */
+    JOBQ_INFO_PAYLOAD_SIZE      /* in bytes, even if not loaded; 0 if the payload was not kept */
 } jobq_info_number_field;
 
 /* These accessors return NULL or 0 if the field is not set. `n_out` receives the length in bytes
@@ -131,13 +135,13 @@ typedef struct {
     const char *log;     /* the last lines that the attempt logged */
     int64_t log_dropped; /* the number of earlier lines */
     jobq_usage usage;
-    bool shared; /* it crashed while other jobs ran in the process, which may be the cause */
+    bool shared; /* the process crashed while it also ran other jobs, which may be to blame */
 } jobq_attempt;
 /* Reads the i-th entry of the history, which keeps up to 10 attempts, oldest first. Returns false
  * if `i` is out of range. */
 JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, jobq_attempt *attempt_out);
-/* Returns the last lines of a run that is in progress, was suspended or was lost with its worker,
- * or NULL. @since 0.1 */
+/* Returns the last log lines of a run that is in progress, was suspended or was lost with its
+ * worker, or NULL. @since 0.1 */
 JOBQ_API const char *jobq_info_log(const jobq_info *info);
 /* Reads the last reported progress. Both output pointers may be NULL, and *note_out is NULL if
  * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
@@ -193,7 +197,9 @@ JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq
 enum {
     JOBQ_RETRY_DRY_RUN = 1,
     JOBQ_RETRY_FRESH = 2, /* discard the job's stored steps and signals (steps.h) */
-    JOBQ_RETRY_FORCE = 4  /* also retry a job that would only replay the failure of a step */
+    /* A job whose step has failed for good is normally skipped, because the next run would read
+     * that stored failure and fail again. This flag retries the job anyway. */
+    JOBQ_RETRY_FORCE = 4
 };
 
 /* Retries the `n` dead jobs in `ids` in push order. Each job is changed atomically, and jobs in
@@ -203,39 +209,49 @@ enum {
  *     0               success, or the id occurs earlier in the list
  *     JOBQ_ENOTFOUND  no dead job has this id
  *     JOBQ_EEXISTS    another job owns its unique key
- *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
- *     JOBQ_EINVAL     it would not run, for example because its flow is cancelled
+ *     JOBQ_ELIMIT     the job's retention period (the option keep_dead) has ended
+ *     JOBQ_EINVAL     a retry is pointless, for example because the job's flow is cancelled
  *
  * Given the id of a flow, it retries the flow's dead jobs, except for the cancelled ones. Returns
  * the number of affected jobs or an error code. */
 JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                            unsigned flags, int *results);
-/* Deletes those of the jobs that are in one of the `states` (see JOBQ_STATE_BIT), and runs no
- * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The id of
- * a flow stands for its dead jobs. `dry_run`, `results` and the return value work as in
- * jobq_queue_retry_dead_ids.
+/* Deletes each job in `ids` that is in one of the `states` (see JOBQ_STATE_BIT), without running
+ * failure hooks. Returns the number of affected jobs or an error code. `results` (may be NULL)
+ * receives one code for each id:
  *
- * A job with pending undos (steps.h) is left unchanged. Its result, and that of its flow, is
- * JOBQ_EINCOMPLETE. jobq_queue_apply can delete it.
+ *     0                 success
+ *     JOBQ_ENOTFOUND    the job does not exist, is in another state or is reserved
+ *     JOBQ_EINCOMPLETE  the job was kept, because functions that reverse its steps ("undos" in
+ *                       steps.h) may still have to run; jobq_queue_apply can delete such a job
  *
- * JOBQ_DONE includes the summaries of jobq_queue_recent, and finished flows. Such a flow is deleted
+ * The id of a flow stands for the flow's dead jobs, and gets JOBQ_EINCOMPLETE if one of them does.
+ *
+ * With the state JOBQ_DONE, an id may also name a summary or a finished flow. The flow is deleted
  * as soon as it has no dead jobs or pending callbacks, and counts as at least one job.
  * @since 0.1 */
 JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                        unsigned states, bool dry_run, int *results);
-/* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The
- * result is JOBQ_ENOTFOUND for a job that is not delayed, JOBQ_EEXISTS for one that waits for its
- * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. `dry_run`,
- * `results` and the return value work as in jobq_queue_retry_dead_ids. @since 0.1 */
+/* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. Returns
+ * the number of affected jobs or an error code. `results` (may be NULL) receives one code for each
+ * id:
+ *
+ *     0               success
+ *     JOBQ_ENOTFOUND  no delayed job has this id
+ *     JOBQ_EEXISTS    the job waits for another job to release its unique key
+ *     JOBQ_EINVAL     its handler has suspended the job (steps.h), or no worker would start it,
+ *                     for example because it has expired
+ *
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n,
                                     bool dry_run, int *results);
 /* Summarises the `results` of the three functions above as one error, whose message gives the
  * first id and the count for each kind of failure. May query the store.
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
- * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
- * JOBQ_EINCOMPLETE or JOBQ_EINVAL if that is one of the results, or else JOBQ_ENOTFOUND.
- * @since 0.1 */
+ * the error's subject is then the id of the job that owns the first key, or "" if unknown.
+ * Otherwise returns JOBQ_EINCOMPLETE or JOBQ_EINVAL if that is one of the results, or else
+ * JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 
@@ -308,16 +324,18 @@ JOBQ_API void jobq_names_free(char **names, size_t count);
 
 typedef enum { JOBQ_USES_SCHEDULES, JOBQ_USES_FLOWS } jobq_queue_use;
 
-/* Like jobq_queue_names, for the queues that have or once had a schedule, or the first member of a
- * flow. The time that it takes does not depend on the other queues. @since 0.1 */
+/* Like jobq_queue_names, but lists only the queues that have ever had a schedule or a flow,
+ * according to `use`. A flow belongs to the queue of its first job. The call reads an index, so
+ * other queues do not slow it down. @since 0.1 */
 JOBQ_API int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
                                     size_t *count_out);
 
 /* ---- recent activity ------------------------------------------------------------------------- */
 
-/* Workers record the following with their metrics. The store keeps done jobs for a week, within the
- * option `history_size`, and the rest for 24 hours. In these functions, `name` is the name of a
- * queue, or NULL for all. They return 0 or an error code. */
+/* Workers record summaries of done jobs, metrics per job name and backlog sizes. The store keeps
+ * summaries for a week, as far as they fit into the option `history_size`, and metrics and backlogs
+ * for 24 hours. In these functions, a `name` of NULL selects all queues. They return 0 or an error
+ * code. */
 
 #define JOBQ_NAMES_PER_QUEUE 200 /* the job names that a worker counts separately */
 
@@ -374,7 +392,7 @@ typedef struct {
     const char *id, *name, *queue;
     int64_t started_at_ms;
     int64_t pid;            /* of the process that runs it */
-    jobq_running_step step; /* the oldest one; an inline worker reports none */
+    jobq_running_step step; /* its oldest running step; only workers with children report it */
 } jobq_running_job;
 /* A worker reports at most this many running jobs. */
 #define JOBQ_MAX_RUNNING_JOBS 32
@@ -398,13 +416,13 @@ typedef struct {
     /* Resident memory of the worker and its children at the last heartbeat; 0 = unknown. Memory
      * that they share is counted once for each process. */
     int64_t memory_bytes;
-    /* A worker sends three heartbeats per lease period, so these may have ended since. */
+    /* A worker sends three heartbeats per lease period, so these jobs may have ended since. */
     const jobq_running_job *jobs;
     size_t job_count;
     const int64_t *child_pids; /* of the children that took jobs at the last heartbeat */
     size_t child_count;
-    /* The master had not run for a third of the lease, and at least two seconds. Jobs may still
-     * run, but timeouts are not enforced and children are not replaced. */
+    /* The master process has been stuck for a third of the lease, and at least two seconds. Jobs
+     * may still run, but timeouts are not enforced and children are not replaced. */
     bool is_unresponsive;
     jobq_worker_state state;
 } jobq_worker_info;

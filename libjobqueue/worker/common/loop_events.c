@@ -15,7 +15,8 @@
  * The outage ends when the listeners succeed in any process.
  *
  * To emit an event is to fill `event` and return JOBQ_STEP_EVENT, which makes the binding call the
- * listeners. The same functions return 0 if no event is due.
+ * listeners. The same functions return 0 if no event is due. worker->loop holds the state of this
+ * process, and loop_events.h describes its fields.
  */
 #include "worker/common/loop_events.h"
 
@@ -26,7 +27,7 @@
 #include "worker/common/event.h"
 
 enum { SLEEP_MIN_MS = 10, BACKOFF_FIRST_MS = 500, BACKOFF_MAX_MS = 2000 };
-enum { FINITE_MAX_FAILURES = 4 }; /* after which a worker with `once` or the like gives up */
+enum { FINITE_MAX_FAILURES = 4 }; /* see stop_finite_worker */
 
 void jobq__loop_listen(jobq_worker *worker, const char *event)
 {
@@ -111,7 +112,8 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
     return jobq__min(wait_ms, jobq__max(left_ms, 0));
 }
 
-/* A veto counts only in response to a `looping` event. The veto that a failure implies stays. */
+/* Called by a `looping` listener to keep jobs from starting. A call from elsewhere, such as a job,
+ * is ignored. During a backoff (`failed`), jobs are vetoed already and must remain so. */
 void jobq_worker_veto(jobq_worker *worker)
 {
     worker->loop.vetoed = worker->loop.looping_emitted || worker->loop.failed;
@@ -131,9 +133,10 @@ bool jobq__loop_is_finite(const jobq_worker *worker)
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
-    int64_t none = 0;
+    int64_t no_outage = 0;
 
-    if (!atomic_compare_exchange_strong(&block->app_outage.since_ms, &none, jobq__clock_mono_ms()))
+    if (!atomic_compare_exchange_strong(&block->app_outage.since_ms, &no_outage,
+                                        jobq__clock_mono_ms()))
         return false;
     jobq__str_one_line(block->app_outage.cause, sizeof(block->app_outage.cause), cause,
                        strlen(cause));
@@ -146,6 +149,27 @@ static int64_t backoff_ms(int64_t earlier_failures)
     return earlier_failures < 2 ? BACKOFF_FIRST_MS << earlier_failures : BACKOFF_MAX_MS;
 }
 
+/* A worker that is meant to end by itself, as with --once in a script, must not wait for the
+ * application indefinitely. It exits with code 1, unless it is already stopping. */
+static void stop_finite_worker(jobq__control_block *block)
+{
+    if (jobq__control_block_stop(block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_LISTENER, /* number */ 0))
+        jobq__control_block_set_exit_code(block, 1);
+}
+
+/* Returns the earliest time at which a successful listener may end the outage.
+ *
+ * Suppose that the database is down, but a listener in another process still succeeds with cached
+ * data. To keep that success from ending the outage at once, the outage lasts at least until this
+ * process tries again.
+ *
+ * If a job reported the failure, the listeners may not use the database at all. The outage then
+ * lasts longer, so that the next job has time to report the failure again. */
+static int64_t earliest_outage_end_ms(const jobq__loop *loop)
+{
+    return loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0);
+}
+
 /* Keeps this process from starting jobs until a backoff has passed. Returns true if this failure
  * has begun an outage. */
 bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
@@ -153,38 +177,41 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
     jobq__control_block *block = worker->shared.control_block;
     jobq__loop *loop = &worker->loop;
     const int64_t now_ms = jobq__clock_mono_ms();
+    const bool runs_handlers = worker->child || worker->inline_state;
 
-    if (loop->failed || (!worker->child && !worker->inline_state))
+    if (loop->failed || !runs_handlers)
         return false;
 
     loop->failed = loop->vetoed = true;
+    /* After startup, only emit_looping ends a backoff, so it must run even without a listener. */
     if (loop->started)
-        loop->wants_looping = true; /* only the next `looping` event ends the backoff */
+        loop->wants_looping = true;
     loop->next_event_ms = now_ms + backoff_ms(loop->failures);
     loop->failures++;
 
-    /* A worker that is meant to end by itself must not wait indefinitely. */
-    if (loop->failures >= FINITE_MAX_FAILURES && jobq__loop_is_finite(worker) &&
-        jobq__control_block_stop(block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_LISTENER, /* number */ 0))
-        jobq__control_block_set_exit_code(block, 1);
+    if (loop->failures >= FINITE_MAX_FAILURES && jobq__loop_is_finite(worker))
+        stop_finite_worker(block);
     if (loop->failures > 1)
-        return false;
+        return false; /* only the first failure in a row begins an outage */
 
-    /* Set the earliest time at which a successful listener may end the outage. That is after this
-     * backoff, because listeners in other processes may still succeed with cached data. If it was a
-     * job that reported the failure, the listeners may not notice the problem at all. The outage
-     * then lasts longer, so that the next job can report it again. */
-    atomic_store(&block->app_outage.min_end_ms,
-                 loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0));
+    atomic_store(&block->app_outage.min_end_ms, earliest_outage_end_ms(loop));
     return jobq__loop_begin_outage(worker, cause);
 }
 
+/* Emits `child.started` again, once the backoff after its failure has passed. */
 int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
     if (jobq__clock_mono_ms() < worker->loop.next_event_ms)
         return 0;
     worker->loop.failed = worker->loop.vetoed = false;
     return emit_event(event, "child.started", event_out);
+}
+
+static void end_outage(jobq_worker *worker)
+{
+    atomic_store(&worker->shared.control_block->app_outage.since_ms, 0);
+    if (worker->child)
+        jobq__wake_dispatcher(&worker->shared); /* the process that fetches the children's jobs */
 }
 
 /* Called each time the binding asks for the next job or event. The binding reports only failures,
@@ -194,24 +221,21 @@ void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;
     jobq__loop *loop = &worker->loop;
+    const bool looping_ran = loop->listeners_ran_ms != 0;
+    /* Without a `looping` listener, a successful startup is the only sign of recovery that will
+     * ever come, so it ends an outage even before min_end_ms. */
+    const bool startup_suffices = !loop->started && !loop->wants_looping;
 
     if (loop->failed)
         return;
-
-    /* Without a `looping` listener, a successful startup is the only sign of recovery that will
-     * come. It therefore counts as later than any min_end_ms. */
-    if (!loop->started && !loop->wants_looping)
-        loop->listeners_ran_ms = INT64_MAX;
     loop->started = true;
-    if (!loop->listeners_ran_ms)
-        return; /* no `looping` listener has run since the last call */
+    if (!looping_ran && !startup_suffices)
+        return;
 
     if (atomic_load(&block->app_outage.since_ms) &&
-        loop->listeners_ran_ms >= atomic_load(&block->app_outage.min_end_ms)) {
-        atomic_store(&block->app_outage.since_ms, 0);
-        if (worker->child)
-            jobq__wake_dispatcher(&worker->shared);
-    }
+        (startup_suffices || loop->listeners_ran_ms >= atomic_load(&block->app_outage.min_end_ms)))
+        end_outage(worker);
     loop->has_succeeded = true;
-    loop->failures = loop->listeners_ran_ms = 0;
+    loop->failures = 0;
+    loop->listeners_ran_ms = 0;
 }

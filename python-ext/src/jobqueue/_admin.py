@@ -80,8 +80,8 @@ class AdminMethods(_core.Queue):
         of jobs), started_at and lease_expires_at (datetimes), lease (seconds), and state
         ("running", or "paused" or "stopping" at an operator's request).
 
-        Three more date from the last heartbeat: responsive (False if the master process is stuck),
-        children (process ids) and jobs (the id, pid and started_at of up to 32 running jobs).
+        Three more keys describe the last heartbeat: responsive (False if the master process is
+        stuck), children (process ids) and jobs (id, pid and started_at of up to 32 running jobs).
         """
         return self._administer("workers")
 
@@ -137,8 +137,9 @@ class AdminMethods(_core.Queue):
     ) -> None:
         """Ends a pause. Raises NotFound for a group, name, tag or arg that is not paused.
 
-        Raises ActionIncomplete if the global pause still applies to `queue` or, without `queue`,
-        if a queue's own pause remains.
+        The pause of all queues and the pause of one queue are separate. Raises ActionIncomplete if
+        the other kind remains, as with resume("mail") after pause(), or resume() after
+        pause("mail").
         """
         self._administer("resume", queue, group, name, tag, arg)
 
@@ -152,7 +153,8 @@ class AdminMethods(_core.Queue):
     def clear(self, queue: str, *, without_undo: bool = False) -> int:
         """Deletes the ready, delayed and blocked jobs of a queue and returns their number.
 
-        It treats reserved jobs as cancel() does, and pending undos as forget() does.
+        Like cancel(), it waits up to five seconds for jobs that a worker has reserved but may not
+        have started. A job with pending undos stays unless `without_undo` is set.
         """
         return self._administer("clear", queue, without_undo)
 
@@ -223,7 +225,8 @@ class AdminMethods(_core.Queue):
 
         ids is one id or an iterable. The id of a flow cancels all of its members, and counts as
         one. An id that is unknown, or whose job has ended, is not counted and is no error. Raises
-        ValueError if the selection is missing, or ids is empty or combined with more than `hard`.
+        ValueError if the selection is missing, if ids is empty, or if ids is given with any
+        argument other than `hard`.
 
         A filter (see jobs()) selects running jobs only with the state "reserved" or "any". dry_run
         only counts the jobs. Jobs that are pushed meanwhile are left alone, and an interrupted call
@@ -251,17 +254,21 @@ class AdminMethods(_core.Queue):
 
         Select jobs with ids (one id or an iterable), with all=True, or with a filter as in jobs().
         A filter selects dead jobs unless its state is "retrying" or "delayed". dry_run only counts
-        the jobs. They keep their stored steps and signals unless `fresh` is set. Cancelled jobs
-        need their own ids, or the reason "cancelled" or "any".
+        the jobs. A cancelled job is retried only if you pass its id, or reason="cancelled" or
+        reason="any". The jobs of a group keep the order of their pushes.
 
-        With one id, `step` names a step that runs again with those after it. A job that would not
-        run, or would only replay the failure of a step, is skipped. That raises ActionIncomplete,
-        or ValueError if it is selected by id. The jobs of a group keep the order of their pushes.
+        A job keeps its stored steps and signals, so it continues where it failed. fresh=True
+        discards them. With one id, step="charge" runs that step and all later ones again.
 
-        Raises ValueError if the selection is missing, ids is empty, or ids is combined with more
-        than a state. If some jobs cannot be processed, the others still are, and NotFound lists the
-        failed ids. If all failures are unique-key conflicts, DuplicateJob is raised instead, with
-        the id of the job that owns the first key.
+        Raises ValueError if the selection is missing, ids is empty, or ids is given with a filter
+        other than `state`. If some jobs cannot be retried, the others still are, and the call then
+        raises one of these:
+
+        - NotFound, which lists the failed ids.
+        - DuplicateJob, if the only cause is that other jobs own their unique keys. It has the id of
+          the job that owns the first key.
+        - ActionIncomplete, or ValueError with ids, if a retry is pointless. For example, the job's
+          flow is cancelled, or the stored failure of a step would fail the job again.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
@@ -281,11 +288,15 @@ class AdminMethods(_core.Queue):
     ) -> int:
         """Deletes jobs without running failure hooks. Arguments and result are as in retry().
 
-        Without a state, a filter selects dead and cancelled jobs, and an id any finished job or
-        flow. The state "any" with tag, arg, group or search erases a person's jobs: it also deletes
-        their child jobs and their results in flows, and runs no callback. If something has to stay,
-        such as a running job, deletes the rest and raises ActionIncomplete. A job with pending
-        undos stays unless `without_undo` is set, in which case they never run.
+        Without a state, a filter selects dead and cancelled jobs, while an id may name any finished
+        job or flow.
+
+        To erase a person's data, combine state="any" with tag, arg, group or search, as in
+        forget(state="any", arg="customer=42"). This also deletes the child jobs of the matching
+        jobs and their results in flows, and runs no callback.
+
+        Running jobs and jobs with pending undos stay. The call then deletes the rest and raises
+        ActionIncomplete. without_undo=True deletes a job despite its undos, which then never run.
 
         With older_than, the call also deletes the done jobs and flows whose retention has expired,
         but does not count them.
@@ -315,8 +326,9 @@ class AdminMethods(_core.Queue):
         """Sets a limit that applies to all workers together.
 
         group=None limits the total of the queue's jobs, "shop:42" one group, and "shop:*" each
-        group with that prefix separately. Each option comes from the longest match setting it.
-        name, tag or arg ("customer=42") instead limits the total of such jobs, in all groups.
+        group with that prefix separately. If both "shop:42" and "shop:*" set an option, the longer
+        match wins. name, tag or arg ("customer=42") instead limits the total of the matching jobs,
+        in all groups.
 
         concurrency is the number of jobs that may run at once, and rate the number that may start
         in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An

@@ -5,8 +5,9 @@
  * memory, and applies them with one atomic commit.
  *
  * A transaction that changes existing keys must first take the queue's claim, a lock that expires.
- * Its commit fails if another process has taken the claim since. Until then it may read keys that
- * contradict each other, and must tolerate that without crashing.
+ * If process A is so slow that its claim expires and B takes it, A's commit fails. Before that
+ * commit, A may read some keys from before B's changes and some from after, so it must not crash on
+ * keys that contradict each other.
  *
  * The first error is kept in `error`. Later calls do nothing, reads find nothing, and the commit
  * returns that error, so callers need not check each step. Slices that a transaction returns stay
@@ -23,7 +24,7 @@
 /* The first byte of every key. Each kind belongs to the module that is named beside or above it.
  * "The index" is the map of an internal queue, which holds store-wide data (index.h). */
 typedef enum {
-    JOBQ__KEY_COPY = '!',             /* api/admin/copy.c; only in the index; the lowest kind */
+    JOBQ__KEY_COPY = '!',             /* api/admin/copy.c; only in the index; sorts first */
     JOBQ__KEY_TIMER = 't',            /* txn/timers.c */
     JOBQ__KEY_ARRIVAL_CURSOR = 'a',   /* coordinator/inputs.c */
     JOBQ__KEY_FAILURE = 'E',          /* coordinator/round.c */
@@ -64,19 +65,26 @@ typedef struct {
     int64_t now_ms;            /* the store's clock at the first read */
     int64_t last_read_ms;      /* and at the latest read */
     /* Set when the claim is taken, and stored by the commit: */
-    uint8_t flags;      /* JOBQ_QUEUE_* */
+    uint8_t flags;      /* the queue's JOBQ_QUEUE_* flags */
     int64_t wake_at_ms; /* when the next round is due; 0 = never */
-    /* The commit so far. Callers may set `must_fit`, `no_wait` and `expected`, and read it. */
+    /* The commit so far. Callers may read it, and set these fields:
+     *
+     *     must_fit  change nothing if the pushed jobs would exceed the queue's capacity
+     *     no_wait   fail with JOBQ_EBUSY instead of waiting for a locked database row
+     *     expected  a key and the value that it must still have (compare-and-swap) */
     jobq_kv_commit commit;
     jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
 
     /* Private: */
-    uint8_t stored_flags;
-    int64_t stored_wake_at_ms;
-    jobq_batch batch;
-    struct jobq__txn_item **buckets, *unread, *changed;
+    uint8_t stored_flags;            /* `flags` as read, for a rollback */
+    int64_t stored_wake_at_ms;       /* `wake_at_ms` as read */
+    jobq_batch batch;                /* owns the transaction's memory */
+    struct jobq__txn_item **buckets; /* the hash table of cached keys */
+    struct jobq__txn_item *unread;   /* the list of keys for the next read */
+    struct jobq__txn_item *changed;  /* the list of keys for the commit */
     jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];
-    size_t unread_range_count, bytes;
+    size_t unread_range_count;
+    size_t bytes;                                  /* the approximate size of the commit */
     jobq__buf pushes, messages, moves, admissions; /* the arrays of `commit` */
 } jobq__txn;
 
@@ -85,8 +93,8 @@ void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
 void jobq__txn_free(jobq__txn *txn);
 /* Records `rc` as the transaction's error if it is the first negative code. */
 void jobq__txn_fail(jobq__txn *txn, int rc);
-/* Fails a round because it cannot decode a timer or message. The round then stores that input for a
- * later retry (aside.h). */
+/* Fails the transaction because a timer or journal message cannot be decoded. The coordinator then
+ * stores that input for a later retry, so that it does not hold up the others (aside.h). */
 void jobq__txn_fail_input(jobq__txn *txn);
 /* Forgets the error, the changes and the cached keys. The claim and all slices stay valid. */
 void jobq__txn_rollback(jobq__txn *txn);
@@ -96,10 +104,10 @@ void jobq__txn_rollback(jobq__txn *txn);
 /* Returns zeroed memory that lives as long as the transaction, or NULL after setting `error`. */
 void *jobq__txn_alloc(jobq__txn *txn, size_t n);
 jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes); /* absent stays absent */
-/* For decoders that allocate. The caller reports their failure. */
+/* Returns the allocator behind jobq__txn_alloc. If it fails, the caller must set `error`. */
 jobq__arena *jobq__txn_arena(jobq__txn *txn);
-/* To build a key or value, write to the emptied buffer that the first function returns. The second
- * returns a lasting copy of it. Only one value can be under construction at a time. */
+/* To build a key or value, write to the empty buffer from jobq__txn_encoder. Then call
+ * jobq__txn_encoded for a copy that the transaction owns. There is only one such buffer. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
 /* Like jobq__txn_encoded, but appends a format version and checksum (driver/codec.h). */
@@ -108,7 +116,8 @@ jobq_slice jobq__txn_sealed(jobq__txn *txn);
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
 /* Returns the smallest key that sorts after `key`. */
 jobq_slice jobq__txn_key_after(jobq__txn *txn, jobq_slice key);
-/* Returns the range of up to `limit` keys that start with `prefix`, which has a byte below 0xff. */
+/* Returns the range of up to `limit` keys that start with `prefix`. The prefix must not consist
+ * only of 0xff bytes, because the range would then have no upper bound. */
 jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t limit);
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -120,8 +129,8 @@ void jobq__txn_prefetch(jobq__txn *txn, jobq_slice key);
 void jobq__txn_prefetch_range(jobq__txn *txn, jobq_kv_range *range);
 /* Reads what was prefetched, if anything. Returns `error`. */
 int jobq__txn_fetch(jobq__txn *txn);
-/* Reads the first page of a range that has not been read, and otherwise the next one. Returns false
- * after the last page or an error. */
+/* Iterates over a range: each call fills `page` with the next keys, starting with the first.
+ * Returns false after the last page or an error. */
 bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page);
 /* Returns the key's value, including this transaction's changes, or an absent slice. Calls
  * jobq__txn_fetch if the key has not been read yet. */
@@ -129,9 +138,9 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
 /* Reads waiting jobs into each of the ranges, without reserving them (see jobq_peek). */
 void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies);
 
-/* Takes the claim, and reads what was prefetched. The caller sets claim_ms, `force` and the journal
- * limits in `read`, which receives the journal. Returns 1, 0 if another process has the claim, or
- * an error code. */
+/* Takes the claim, and reads the journal and what was prefetched. In `read`, the caller sets how
+ * long the claim lasts, whether to take it from another process, and how much of the journal to
+ * read. Returns 1 on success, 0 if another process has the claim, or an error code. */
 int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read);
 /* For API calls: calls `change` in a transaction that has the claim, and commits it. Waits for the
  * claim, and starts again if the claim is lost or a `no_wait` commit meets a lock. `change` reports
@@ -148,11 +157,12 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
  * of the library has added to the value that was read (driver/codec.h). */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
-void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
-void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
-/* Changes where a job waits for its limits, or makes a ready job wait again. */
+void jobq__txn_push(jobq__txn *txn, const jobq_push *push); /* enqueues a job */
+void jobq__txn_append(jobq__txn *txn, jobq_slice message);  /* to the queue's journal */
+/* Jobs that a concurrency or rate limit holds back wait in ordered lists ("lanes"). This moves a
+ * job from jobq__txn_peek to a position in a lane, even if the job was ready to run. */
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move);
-/* Makes jobs ready that were waiting for their limits. */
+/* Makes the first jobs of a lane ready to run. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
 /* Adds the writes, pushes and messages of `other`, which must outlive the commit. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);
@@ -160,8 +170,12 @@ void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);
  * must then continue in a later transaction. */
 bool jobq__txn_has_room(const jobq__txn *txn);
 
-/* Returns 0, JOBQ_COMMIT_CLAIM_LOST, JOBQ_EFULL (see must_fit; the last error is not set) or an
- * error code. After JOBQ_EUNKNOWN the commit may have been applied. */
+/* Applies the changes and releases the claim. Returns one of these, or another error code:
+ *
+ *     0                       success
+ *     JOBQ_COMMIT_CLAIM_LOST  another process has taken the claim, or changed the `expected` key
+ *     JOBQ_EFULL              `must_fit` was not met; the thread's last error is not set
+ *     JOBQ_EUNKNOWN           the commit may or may not have been applied */
 int jobq__txn_commit(jobq__txn *txn);
 
 #endif

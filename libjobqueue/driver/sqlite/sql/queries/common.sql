@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Constants and fragments for the other SQL files, which refer to them as {NAME} and {name(...)}.
--- libjobqueue/embed-sql.sh replaces them at build time and describes the syntax.
+-- libjobqueue/embed-sql.sh replaces them at build time and describes the syntax. Constants that
+-- are not defined here, such as DELAYED, come from the C headers (JOBQ_DELAYED).
 --
 -- Common parameters: :queue is an id from jobqueue_queue and :now is the wall clock. Leases use
 -- :uptime, the milliseconds since the boot whose id is :boot. A CROSS JOIN fixes the join order.
@@ -67,7 +68,8 @@ EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq 
 EXISTS (SELECT 1 FROM jobqueue_blocked b WHERE {is_blocked_entry(b, j)})
 
 -- fragment: unreserved_state
--- The state that is reported for the job j, unless it is reserved.
+-- The state that is reported for the job j, unless it is reserved. A job that waits for its unique
+-- key counts as delayed.
 CASE WHEN j.state <> {LIVE} THEN j.state
     WHEN j.key_state = {KEY_AWAITED} OR j.available_at > :now AND {has_delayed_entry} THEN {DELAYED}
     WHEN j.group_name IS NOT NULL AND {has_blocked_entry} THEN {BLOCKED}
@@ -83,8 +85,9 @@ failures + crashes + suspensions > 0 AND state = {LIVE} AND awaited IS NULL
 -- The FROM and WHERE clauses for the unreserved jobs j that wait for another try. There are two
 -- cases:
 -- - An attempt has failed or crashed.
--- - One step of the handler has failed and is retried on its own. Such a job is suspended, delayed
---   and has an error, and its handler has never released it.
+-- - The handler is divided into steps with their own retries, and a step has failed. The job then
+--   gets an error and is suspended for the backoff, but `failures` stays 0. A job that its handler
+--   has ever released is left out, because the release may be what delays it.
 jobqueue_job j INDEXED BY jobqueue_job_retrying
 WHERE j.queue = :queue AND {may_be_retrying}
     AND (failures + crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED}
@@ -92,15 +95,17 @@ WHERE j.queue = :queue AND {may_be_retrying}
     AND j.seq NOT IN (SELECT r.seq FROM {queue_reservations} WHERE {is_alive(w)})
 
 -- fragment: latest_future_time_in_group(job, now)
--- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
--- in the future, which means that the system clock was set back.
+-- The latest future available_at among the blocked jobs with the job's group and rank. Blocked jobs
+-- are already due, so this is normally NULL. But if a job was blocked at 10:05 and the clock is set
+-- back to 10:00, it is 10:05. New jobs then get that time, and so cannot overtake the old job.
 (SELECT max(b.available_at) FROM jobqueue_blocked b
 WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {job}.rank
     AND b.available_at > {now})
 
 -- fragment: group_without_suffix
--- The group with which the job was pushed. The coordinator can append a suffix to group_name, to
--- separate the jobs to which different limits apply (lanes.sql).
+-- The group with which the job was pushed: group_name up to the first LANE_SEPARATOR character, if
+-- any. The coordinator appends that character and a suffix when different limits apply to jobs of
+-- one group, for example to its exports and its emails, so that they wait separately (lanes.sql).
 substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEPARATOR})) - 1)
 
 -- fragment: has_journal(queue)
@@ -109,18 +114,19 @@ substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEP
     OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))
 
 -- fragment: is_claimed(queue)
--- Whether a process holds the coordinator's lock on the queue. The lock is taken for claim_ms. If
--- more than twice that remains, the clock was set back, and the lock counts as expired. A dead
--- process could otherwise keep it for a long time.
+-- Whether a process holds the coordinator's lock on the queue, which expires after claim_ms. If the
+-- clock is set back by an hour, a dead process would keep its lock for that hour. A lock with more
+-- than twice claim_ms left therefore counts as expired.
 ({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)
 
 -- fragment: reset_counters
+-- Assignments that clear a job's record of earlier runs, when it is replaced or retried manually.
 rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
 snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, awaited = NULL
 
 -- fragment: count_delivery
--- Counts a delivery, which is done when its reservation ends. `fence` is like `deliveries`, but a
--- manual retry does not reset it.
+-- Assignments that count a delivery. They run when the reservation ends, not when it begins.
+-- `fence`, the fencing token, must only grow, so reset_counters resets only `deliveries`.
 fence = fence + 1, deliveries = deliveries + 1
 
 -- fragment: control_version
